@@ -14,7 +14,7 @@ troupe_library(gateway USES troupe_actors troupe_wire CapnProto::capnp-rpc Boost
 troupe_compile_fast(troupe_gateway)
 troupe_thin_archives()
 troupe_prelude(troupe_gateway actors <actors/prelude.hpp>)
-troupe_replaceable(bus/member_handlers.cpp rest/resources.cpp)
+troupe_replaceable(bus/member_handlers.cpp http/http_exchange.cpp http/http_server.cpp http/tls_dial.cpp rest/resources.cpp)
 # The tests link the same object with their hooks, and with other storage drivers.
 add_library(trouped_main OBJECT main_trouped.cpp)
 target_link_libraries(trouped_main PUBLIC troupe_gateway)

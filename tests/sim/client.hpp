@@ -1,22 +1,48 @@
 #pragma once
 
-#include "actors/messaging/member_requests.hpp"
-#include "actors/operations/operations.hpp"
+#include "actors/records/members.hpp"
 #include "tests/sim/daemon.hpp"
+
+#include <nlohmann/json.hpp>
 
 namespace troupe::sim {
 
-// Requests as the gateway sends them to the actors. All functions need a fiber.
+// A client of the REST API on a daemon's Unix socket. The requests need a fiber.
 
-/// nullopt: the daemon was down or has crashed. A request that is never answered fails the run.
-std::optional<response> ask_at(host& at, role whom, const letter& request);
-/// The same for a request that the gateway carries out in several steps.
-std::optional<outcome<member_reply>> call_at(host& at, const member_request& request);
-/// Waits for its end, also across restarts.
-operation_record await_end(host& at, const std::string& operation);
+using nlohmann::json;
+
+struct rest_call {
+  std::string method, target;
+  json body = {};
+  uint32_t uid = 0;
+  std::string idempotency_key = {};
+};
+
+struct rest_reply {
+  int status = 0; // 0: the daemon was down, or has crashed
+  json metadata = {};
+  std::string code = {}, error = {};
+
+  bool is_success() const { return status >= 200 && status < 300; }
+};
+
+/// A request that is never answered fails the run.
+rest_reply call(host& at, const rest_call& request);
+/// Waits for the end of an operation that `entry` has reported, also across restarts, and returns it. Null: its member
+/// has left the cluster.
+json await_end(host& entry, const std::string& operation);
+/// The same for the operation that the request starts, if it does. The result is that of the whole.
+outcome<json> call_to_end(host& at, const rest_call& request);
+/// Fails the run unless that succeeds.
+json must_call(host& at, const rest_call& request);
+
+std::string body_text(const http_response& response);
+
+inline snapshot records_of(const host& at) { return at.running->with->db.read(); }
+inline bool serves(const host& at) { return at.running && at.running->unix_socket; }
+/// It has left the cluster, or has not joined it.
+inline bool is_outside(const host& at) { return serves(at) && !is_clustered(records_of(at)); }
 /// A member whose daemon runs.
 host& any_running_host();
-inline snapshot records_of(const host& at) { return at.running->with->db.read(); }
-inline bool has_left(const host& at) { return at.running && at.running->with && !is_clustered(records_of(at)); }
 
 } // namespace troupe::sim

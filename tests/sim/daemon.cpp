@@ -3,8 +3,13 @@
 #include "actors/instances/instances.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/readiness.hpp"
 #include "backends/image/image_store.hpp"
+#include "gateway/cluster/cluster_door.hpp"
+#include "gateway/migration/transfers.hpp"
+#include "gateway/rest_door.hpp"
 #include "gateway/supervision_tree.hpp"
+#include "gateway/trust/tls_listeners.hpp"
 #include "messages/json.hpp"
 #include "net/network_driver.hpp"
 #include "runtime/loop.hpp"
@@ -92,8 +97,11 @@ struct daemon_parts {
   caf::actor_system system{config};
   services with{system,  io,     threads,        *db,          *guests,
                 *guests, images, std::move(dir), self.on.name, {1'000'000, 1'000'000'000}};
-  supervision_tree tree{with,
-                        {[this](auto* actor) { return transfers_actor(actor, with); }, idle_actor, nullptr, false}};
+  tls_listeners listeners{with};
+  transfers unused_transfers{with};
+  supervision_tree tree{
+      with, {[this](auto* actor) { return listeners_actor(actor, with, listeners); }, idle_actor, nullptr, false}};
+  std::optional<rest_door> rest = {};
   caf::actor root = {};
 
   void start() {
@@ -101,10 +109,19 @@ struct daemon_parts {
     self.run = std::bind_front(&actor_scheduler::run_task, &dynamic_cast<actor_scheduler&>(system.scheduler()));
     self.on.running = &self;
     with.network_drivers = find_network_driver;
-    with.cluster->use(make_network(self));
+    cluster_door::open(with, [] { return measured_states{}; })->use_bus(std::bind_front(send_bus_call, std::ref(self)));
     if (is_tracing()) print_messages(with.actors->trace.open(""));
     root = tree.start();
     root->attach_functor([] { require(false, "The top-level actors fail too often"); });
+    start_fiber(&self, [this] { listen(); });
+  }
+
+  void listen() {
+    with.ready->wait_until([this] { return with.find(role::bus_door) != nullptr; });
+    rest.emplace(with, listeners, unused_transfers).open(tree.api);
+    listeners.apply();
+    require(rest->listen(with.dir.unix_socket));
+    post(with.find(role::instances), start_waves{});
   }
 };
 
@@ -115,10 +132,10 @@ void start_daemon(host& on) {
   static std::vector<daemon_parts*> parts;
   note("the daemon of " + on.name + " starts");
   on.is_disk_full = on.crashes_in_write = false;
+  on.points_until_crash = 0;
   auto& started = daemons.emplace_back(daemon{{.on = on, .run = [](const auto& task) { task(); }}});
   schedule(&started, {}, [&started] { parts.emplace_back(new daemon_parts{started})->start(); });
-  wait_until([&] { return started.has_crashed || (started.with && started.with->find(role::bus_door)); }, 10min);
-  schedule(&started, {}, [&started] { post(started.with->find(role::instances), start_waves{}); });
+  wait_until([&] { return started.has_crashed || started.unix_socket; }, 10min);
 }
 
 // The crashed daemon keeps its descriptors and their locks, so the next one gets copies of those files.
@@ -126,6 +143,8 @@ void crash_daemon(host& on) {
   if (!on.running) return;
   note("the daemon of " + on.name + " crashes");
   auto& dir = on.running->with->dir;
+  connection::reset_all(*on.running);
+  release_file_locks(*on.running);
   std::exchange(on.running, nullptr)->has_crashed = true;
   dir.held.reset();
   auto former = dir.database + ".crashed";

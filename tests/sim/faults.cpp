@@ -2,6 +2,7 @@
 
 #include "actors/messaging/actor_directory.hpp"
 #include "actors/records/records.hpp"
+#include "runtime/test_points.hpp"
 #include "tests/sim/network.hpp"
 
 #include <caf/send.hpp>
@@ -14,8 +15,9 @@ namespace {
 void wait_for_repair() { wait_for(one_in(3) ? 10s + random_time(8s) : random_time(3s)); }
 
 void crash(host& on) {
-  on.crashes_in_write = one_in(2);
-  if (on.crashes_in_write) wait_until([&] { return !on.running; }, 1s);
+  on.crashes_in_write = one_in(3);
+  on.points_until_crash = one_in(2) ? 1 + random_below(10) : 0;
+  if (on.crashes_in_write || on.points_until_crash > 0) wait_until([&] { return !on.running; }, 2s);
   crash_daemon(on);
   wait_for_repair();
   start_daemon(on);
@@ -66,6 +68,36 @@ void kill_actor(host& on) {
   wait_for(4s);
 }
 
+// Every other seed crashes a daemon at one of these, in turn. Random crashes would leave some out.
+constexpr const char* move_points[] = {"instance.depart/accepted",
+                                       "instance.depart/instance.depart/begun",
+                                       "instance.depart/instance.depart/acted",
+                                       "instance.depart/committed",
+                                       "instance.arrive/accepted",
+                                       "instance.arrive/instance.receive/acted",
+                                       "instance.arrive/committing",
+                                       "instance.arrive/committed",
+                                       "instance.arrive/instance.settle/acted"};
+std::string armed_point;
+std::set<host*> affected_hosts;
+
+void crash_at_point(const std::string& point) {
+  auto& on = current_host();
+  bool is_armed = point == armed_point && affected_hosts.insert(&on).second;
+  if (!is_armed && (on.points_until_crash == 0 || --on.points_until_crash > 0)) return;
+  note("the daemon is at the point " + point);
+  faults_so_far().crash_points.push_back(point);
+  faults_so_far().kinds.insert("crash");
+  if (is_armed)
+    start_fiber(nullptr, [&on] {
+      wait_for_repair();
+      start_daemon(on);
+      affected_hosts.erase(&on);
+    });
+  if (is_armed) armed_point.clear();
+  crash_daemon(on);
+}
+
 struct fault_kind {
   const char* name;
   void (*run)(host&);
@@ -73,7 +105,13 @@ struct fault_kind {
 
 } // namespace
 
-void inject_faults(duration until) {
+fault_history& faults_so_far() {
+  static fault_history history;
+  return history;
+}
+
+void inject_faults(duration until, uint64_t seed) {
+  if (seed % 2 == 0) armed_point = move_points[seed / 2 % std::size(move_points)];
   std::vector<fault_kind> kinds{{"crash", crash},
                                 {"power cut", power_cut},
                                 {"partition", partition},
@@ -82,23 +120,35 @@ void inject_faults(duration until) {
                                 {"full disk", for_a_while<&host::is_disk_full>},
                                 {"failing drivers", for_a_while<&host::drivers_fail>},
                                 {"killed actor", kill_actor}};
-  std::erase_if(kinds, [](auto&) { return one_in(2); });
-  std::set<host*> affected;
+  std::erase_if(kinds, [is_quiet = one_in(10)](auto&) { return is_quiet || one_in(2); });
+  auto& affected = affected_hosts;
   for (wait_for(2s); now() < until; wait_for(random_time(4s))) {
     auto* on = any_of(hosts());
     if (kinds.empty() || (!affected.empty() && !one_in(4)) || !affected.insert(on).second) continue;
-    start_fiber(nullptr, [&affected, on, kind = any_of(kinds)] {
+    start_fiber(nullptr, [on, kind = any_of(kinds)] {
       // Most operations are short, so a fault at a random time would rarely meet one.
       auto has_work = [on] { return !keys_of(on->running->with->db.read(), table::journal).empty(); };
       for (auto limit = now() + 2s; now() < limit && !has_work();) wait_for(10ms);
       wait_for(random_time(one_in(2) ? 20ms : 500ms));
       note("fault on " + on->name + ": " + kind.name);
+      faults_so_far().kinds.insert(kind.name);
       kind.run(*on);
       note("end of the fault on " + on->name);
-      affected.erase(on);
+      affected_hosts.erase(on);
     });
   }
+  armed_point.clear();
   require(wait_until([&] { return affected.empty(); }, 5min), "A daemon does not start");
 }
 
 } // namespace troupe::sim
+
+// ---- runtime/test_points.cpp
+
+bool troupe::has_fault_points() { return true; }
+void troupe::jitter(unsigned, std::chrono::microseconds) {}
+
+bool troupe::fails_at_point(const std::string& point) {
+  if (!sim::current_process()->has_crashed) sim::crash_at_point(point);
+  return false;
+}

@@ -1,12 +1,15 @@
 #include "tests/sim/guests.hpp"
 
+#include "actors/records/records.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/child.hpp"
 #include "runtime/fiber.hpp"
+#include "tests/sim/setup.hpp"
 #include "tests/support/no_driver.hpp"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <utility>
 
 namespace troupe::sim {
@@ -16,6 +19,22 @@ struct guest_history {
   std::string last_write, runs_on;
 };
 std::map<std::string, guest_history> guests_by_tag;
+
+// A member that was removed by force keeps its local instances, and so may the cluster if one has just moved.
+std::string tag_of(const std::string& key) {
+  auto records = current_daemon().with->db.read();
+  auto spec = load<schema::InstanceSpec>(records, table::instances, in_project("default", key));
+  require(spec.has_value(), "The guest " + key + " starts without a record");
+  return spec->read([&](auto s) {
+    return std::to_string(s.getId()) + (is_clustered(records) || view(s.getPool()) == shared_pool ? "" : " outside");
+  });
+}
+
+void require_write_of(const std::string& tag, const root_mount& volume) {
+  auto found = read_whole_file(data_file(volume)).value_or("");
+  auto& wanted = guests_by_tag[tag].last_write;
+  require(found.ends_with(wanted), "Lost data: " + volume.path + " has \"" + found + "\" without " + wanted);
+}
 
 void write_as_guest(const std::string& tag, const unique_fd& file) {
   auto line = tag + '@' + std::to_string(now() / 1ms) + ' ';
@@ -28,14 +47,14 @@ public:
   explicit guest_driver(host& on) : on_{on} {}
 
   outcome<boot_result> start(const boot_plan& plan) override {
+    auto tag = tag_of(plan.key);
     TRY(driver_call("start " + plan.key));
     if (on_.find_process(plan.key) != 0) return fail(fault::wrong_state, "The instance is already running");
     auto file = std::make_shared<unique_fd>(::open(data_file(plan.root).c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600));
     if (!*file) return fail_errno(errno, "Cannot mount the root volume");
-    std::string tag{get(plan.config, tag_key)};
     auto other = std::exchange(guests_by_tag[tag].runs_on, on_.name);
     require(other.empty(), "Two writers: " + plan.key + " starts on " + on_.name + " while it runs on " + other);
-    require_last_write(tag, plan.root);
+    require_write_of(tag, plan.root);
     write_as_guest(tag, *file);
     auto pid = on_.start_process(plan.key, [tag, file, key = plan.key] {
       note("the guest " + key + " ends on " + std::exchange(guests_by_tag[tag].runs_on, ""));
@@ -77,14 +96,15 @@ private:
 
 } // namespace
 
-std::string data_file(const root_mount& volume) { return volume.path + "/data"; }
+std::string data_file(const root_mount& volume) {
+  mkdir((volume.path + "/rootfs").c_str(), 0755);
+  return volume.path + "/rootfs/data";
+}
 
 std::unique_ptr<instance_driver> make_guest_driver(host& on) { return std::make_unique<guest_driver>(on); }
 
-void require_last_write(const std::string& tag, const root_mount& volume) {
-  auto found = read_whole_file(data_file(volume)).value_or("");
-  auto& wanted = guests_by_tag[tag].last_write;
-  require(found.ends_with(wanted), "Lost data: " + volume.path + " has \"" + found + "\" without " + wanted);
+void require_last_write(uint64_t instance_id, const root_mount& volume) {
+  require_write_of(std::to_string(instance_id), volume);
 }
 
 outcome<void> driver_call(std::string_view what) {

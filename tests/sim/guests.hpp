@@ -5,15 +5,13 @@
 
 namespace troupe::sim {
 
-/// The config key by which the simulation knows an instance under any name.
-inline constexpr const char* tag_key = "user.tag";
 /// The only file of a volume.
 std::string data_file(const root_mount& volume);
 
 /// Containers that write to their root volume when they start and end. A start fails the run if the guest also runs
 /// elsewhere, or does not find what it wrote last.
 std::unique_ptr<instance_driver> make_guest_driver(host& on);
-void require_last_write(const std::string& tag, const root_mount& volume);
+void require_last_write(uint64_t instance_id, const root_mount& volume);
 
 /// Lets time pass if the caller may block, and fails now and then while the host's drivers do.
 outcome<void> driver_call(std::string_view what);

@@ -1,6 +1,7 @@
 #include "tests/sim/host.hpp"
 
 #include "backends/instance/fence/fence.hpp"
+#include "runtime/base/text.hpp"
 #include "runtime/child.hpp"
 #include "runtime/process.hpp"
 #include "tests/sim/daemon.hpp"
@@ -20,18 +21,25 @@ void enforce_fence(host& on, pid_t self) {
     if (!around.is_closed()) continue;
     std::vector<pid_t> inside;
     for (auto& [pid, one] : on.processes)
-      if (::truncate((around.inside_folder() + '/' + one.name).c_str(), 1) == 0) inside.push_back(pid);
+      if (is_guest(one) && ::truncate((around.inside_folder() + '/' + one.name).c_str(), 1) == 0) inside.push_back(pid);
     for (auto pid : inside) on.end_process(pid);
   }
 }
 
-// It ends only with its host, so no daemon hears of that.
-struct fence_child final : child {
-  explicit fence_child(pid_t of) : id{of} {}
+// It ends only by its daemon's signal or with its host, so no daemon has to hear of that.
+struct simulated_child final : child {
+  explicit simulated_child(pid_t of) : id{of} {}
   pid_t pid() const noexcept override { return id; }
-  void signal(int) noexcept override { require(false, "The daemon has signalled troupe-fence"); }
+  void signal(int) noexcept override {
+    require(id != current_host().find_process(fence_process), "The daemon has signalled troupe-fence");
+    current_host().end_process(id);
+  }
   pid_t id;
 };
+
+std::string process_name_of(const std::vector<std::string>& command) {
+  return command.front().ends_with(fence_process) ? fence_process : joined(command, " ");
+}
 
 } // namespace
 
@@ -72,15 +80,17 @@ void host::cut_power() {
 // In place of runtime/child.cpp and runtime/process.cpp.
 
 outcome<std::unique_ptr<child>> spawn(loop&, const child_spec& spec, std::function<void(child_exit)>) {
-  sim::require(spec.command.front().ends_with(sim::fence_process), "There is no model of " + spec.command.front());
+  auto name = sim::process_name_of(spec.command);
+  sim::require(name == sim::fence_process || name.starts_with("/usr/bin/ceph-"), "There is no model of " + name);
   auto& on = sim::current_host();
-  auto pid = on.start_process(sim::fence_process, [] {});
-  sim::start_fiber(nullptr, [&on, pid] { sim::enforce_fence(on, pid); });
-  return std::make_unique<sim::fence_child>(pid);
+  auto pid = on.start_process(name, [] {});
+  if (name == sim::fence_process) sim::start_fiber(nullptr, [&on, pid] { sim::enforce_fence(on, pid); });
+  return std::make_unique<sim::simulated_child>(pid);
 }
 
 outcome<std::unique_ptr<child>> adopt(loop&, pid_t pid, uint64_t, std::function<void()>) {
-  return std::make_unique<sim::fence_child>(pid);
+  if (!sim::current_host().processes.contains(pid)) return fail(fault::not_found, "The process has ended");
+  return std::make_unique<sim::simulated_child>(pid);
 }
 
 unique_fd open_pidfd(pid_t pid) {
@@ -91,7 +101,7 @@ unique_fd open_pidfd(pid_t pid) {
 uint64_t process_start_time(pid_t pid) { return sim::current_host().processes.count(pid); }
 
 pid_t find_process(const std::vector<std::string>& command) {
-  return sim::current_host().find_process(command.front().substr(command.front().rfind('/') + 1));
+  return sim::current_host().find_process(sim::process_name_of(command));
 }
 
 bool handles_signal(pid_t, int) { return true; }

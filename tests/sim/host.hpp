@@ -12,7 +12,7 @@ struct daemon;
 /// An empty tmpfs, at the same path in each run.
 inline const std::string root_directory = "/run/sim";
 
-/// A guest, or troupe-fence. They outlive the daemon.
+/// A guest, troupe-fence or a daemon of Ceph. They outlive the daemon.
 struct host_process {
   std::string name; // of a guest: its instance's key
   unique_fd ended;  // stands in for its pidfd
@@ -32,6 +32,7 @@ struct host {
   duration clock_skew = {};
   bool is_disk_full = false, drivers_fail = false, crashes_in_write = false;
   uint64_t actor_kills = 0;
+  uint64_t points_until_crash = 0; // see runtime/test_points.hpp
 
   pid_t start_process(const std::string& process_name, std::function<void()> at_exit);
   void end_process(pid_t pid);
@@ -44,6 +45,7 @@ struct host {
 std::vector<host*>& hosts();
 inline host& current_host() { return current_process()->on; }
 inline const std::string fence_process = "troupe-fence";
+inline bool is_guest(const host_process& one) { return one.name != fence_process && !one.name.starts_with('/'); }
 
 /// Notifies the event loops that watch a descriptor which has become readable.
 void notify_readable();

@@ -1,10 +1,9 @@
 #include "tests/sim/invariants.hpp"
 
-#include "actors/instances/instance.hpp"
+#include "actors/cloud/cloud_records.hpp"
 #include "actors/instances/instance_snapshot.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/pool_drivers.hpp"
-#include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
@@ -12,16 +11,15 @@
 #include "actors/records/records.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
-#include "messages/config_key.hpp"
 #include "persist/origins.hpp"
-#include "runtime/base/text.hpp"
+#include "tests/sim/ceph.hpp"
 #include "tests/sim/client.hpp"
+#include "tests/sim/event_invariants.hpp"
+#include "tests/sim/faults.hpp"
 #include "tests/sim/guests.hpp"
 #include "tests/sim/setup.hpp"
 
 #include <algorithm>
-#include <deque>
-#include <utility>
 
 namespace troupe::sim {
 namespace {
@@ -32,9 +30,11 @@ config_map contents_of(const host& at, table where) {
   return out;
 }
 
+host& host_named(const std::string& name) { return **std::ranges::find(hosts(), name, &host::name); }
+
 std::vector<host*> remaining_members() {
   auto out = hosts();
-  std::erase_if(out, [](auto* one) { return has_left(*one); });
+  std::erase_if(out, [](auto* one) { return is_outside(*one); });
   return out;
 }
 
@@ -52,22 +52,41 @@ std::string unfinished_work(const host& at) {
   auto standing = at.running->with->cluster->now();
   if (standing.leader == 0 || !standing.current) return "no leader";
   for (auto& member : all_members(records)) {
-    if (member.state == member_state::LEAVING || has_left(*hosts().at(member.id - 1)))
+    if (member.state == member_state::LEAVING || is_outside(host_named(member.name)))
       return member.name + " is leaving";
     if (!member.online || is_revoked(find_lease(records, member.id)))
       return member.name + " is offline or has no lease";
   }
   if (auto ids = running_operations(records); !ids.empty()) {
     auto record = *load<schema::Operation>(records, table::operations, ids.front());
-    return "the operation " +
-           record.read([](auto op) { return text(op.getKind()) + ' ' + text(op.getId()) + ' ' + text(op.getErr()); });
+    return "the operation " + record.read([](auto op) {
+      auto out = text(op.getKind()) + ' ' + text(op.getId()) + ' ' + text(op.getErr());
+      for (auto step : op.getSteps()) out += step.getProblem().size() > 0 ? "; " + text(step.getProblem()) : "";
+      return out;
+    });
   }
   if (auto moves = all_moves(records); !moves.empty()) return "the " + move_key(moves.front());
   if (counted_events(records) != counted_events(records_of(*hosts().front())))
     return "other events than the first member";
   for (auto where : {table::instances, table::snapshots, table::custom_volumes, table::profiles})
     if (contents_of(at, where) != contents_of(*hosts().front(), where)) return "other records than the first member";
-  return {};
+  return chosen_scenario().has_cloud ? unfinished_cloud_work(at) : "";
+}
+
+// What the manual asks of an operator: a server that was admitted but has not joined is removed, and so is a member
+// whose removal from the cloud has stopped half-way. Tokens are revoked.
+void clear_up_membership() {
+  auto &first = *hosts().front(), &last = *hosts().back();
+  for (auto& id : running_operations(records_of(first)))
+    if (load<schema::Operation>(records_of(first), table::operations, id)->read([](auto op) {
+          return view(op.getKind()) == "cluster.token";
+        }))
+      call(first, {"DELETE", "/1.0/operations/" + id});
+  auto member = member_named(records_of(first), last.name);
+  if (member && member->state == member_state::JOINING && is_outside(last))
+    call(first, {"DELETE", "/1.0/cluster/members/" + last.name + "?force=1"});
+  if (member && cloud::find_assignment(records_of(first), member->id).value_or(cloud::assignment{}).released)
+    static_cast<void>(call_to_end(first, {"POST", "/1.0/cloud", {{"action", "remove"}, {"member", last.name}}}));
 }
 
 void await_rest() {
@@ -83,6 +102,7 @@ void await_rest() {
     return now() - since > 2s;
   };
   for (int round = 0; round < 12; ++round) {
+    clear_up_membership();
     if (wait_until(rests, 10s)) return;
     for (auto* each : remaining_members()) {
       if (!has_leftovers(*each)) continue;
@@ -91,61 +111,6 @@ void await_rest() {
     }
   }
   require(false, "The cluster stays busy: " + problem);
-}
-
-void each_lifecycle_event(const host& at, const std::function<void(schema::Event::Reader)>& visit) {
-  std::map<uint32_t, uint64_t> last; // by origin
-  records_of(at).scan(table::events, "", [&](std::string_view, std::string_view bytes) {
-    message<schema::Event>::from_bytes(bytes).read([&](schema::Event::Reader event) {
-      auto before = std::exchange(last[event.getOrigin()], event.getNumber());
-      require(before == 0 || event.getNumber() == before + 1,
-              "The events of " + at.name + " have a gap or a duplicate");
-      if (event.getType() == schema::Event::Type::LIFECYCLE) visit(event);
-    });
-    return true;
-  });
-}
-
-void check_answers(const host& at, const std::deque<request_record>& requests) {
-  using result = request_record::result;
-  std::map<std::pair<std::string, std::string>, int> events; // by user and action
-  each_lifecycle_event(at, [&](auto event) {
-    auto action = text(event.getAction()); // the start of a frozen instance resumes it
-    ++events[{event.getRequestor().getUsername(), action == "instance-resumed" ? "instance-started" : action}];
-  });
-  for (auto& one : requests) {
-    auto found = events[{one.user, one.event}];
-    bool agrees = one.told == result::unknown ? found <= 1 : found == (one.told == result::succeeded ? 1 : 0);
-    require(agrees || one.event.empty(),
-            "The answer to " + one.user + " does not agree with its " + std::to_string(found) + " events " + one.event);
-  }
-}
-
-// The records are what the events add up to. Only a deletion, or a copy that has failed, removes an instance.
-void check_existence(const host& at, const std::deque<request_record>& requests) {
-  std::map<std::string, int> balance; // by kind and name
-  each_lifecycle_event(at, [&](schema::Event::Reader event) {
-    auto kind = text(event.getKind()), verb = text(event.getAction()), name = text(event.getEntity());
-    if (!has_word("instance storage-volume profile", kind)) return;
-    if (verb == kind + "-created" || verb == kind + "-renamed") ++balance[kind + ' ' + name];
-    if (verb == kind + "-renamed") --balance[kind + ' ' + to_map(event.getContext())["old_name"]];
-    if (verb != kind + "-deleted") return;
-    --balance[kind + ' ' + name];
-    auto by = std::ranges::find(requests, text(event.getRequestor().getUsername()), &request_record::user);
-    auto is_failed_copy = [&](auto& one) {
-      return one.verb == "copy-away" && one.subject.ends_with(name) && one.told != request_record::result::succeeded;
-    };
-    require((by != requests.end() && by->event == verb) || std::ranges::any_of(requests, is_failed_copy),
-            "Nobody asked to delete the " + kind + ' ' + name);
-  });
-  for (auto& key : keys_of(records_of(at), table::instances)) --balance["instance " + key.substr(key.find('/') + 1)];
-  for (auto& key : keys_of(records_of(at), table::profiles, "default/r"))
-    --balance["profile " + key.substr(key.find('/') + 1)];
-  for (auto& [key, bytes] : contents_of(at, table::custom_volumes)) {
-    auto place = place_of(volume_record::from_bytes(bytes));
-    --balance["storage-volume " + place.pool + "/custom/" + place.name];
-  }
-  for (auto& [name, rest] : balance) require(rest == 0, "The events and the records disagree on the " + name);
 }
 
 void check_volumes(const host& at, const std::string& pool) {
@@ -158,7 +123,7 @@ void check_volumes(const host& at, const std::string& pool) {
   };
   each_own_instance(records, "", [&](const std::string&, schema::InstanceSpec::Reader spec) {
     if (view(spec.getPool()) != pool) return;
-    require_last_write(to_map(spec.getConfig())[tag_key], expect(text(spec.getName())));
+    require_last_write(spec.getId(), expect(text(spec.getName())));
     for (auto& taken : snapshots_of(records, "default", view(spec.getName()))) expect(volume_of(taken));
   });
   for (auto& key : keys_of(records, table::custom_volumes, in_project("default", pool)))
@@ -173,36 +138,51 @@ void stop_all_instances(host& at) {
     if (!own_instance(records_of(at), key)) continue;
     auto name = key.substr(key.find('/') + 1);
     for (const auto* verb : {"start", "stop"}) {
-      auto reply = ask_at(at, role::instances, letter_to_instance{{"default", name}, change_to("default", verb, 30)});
-      auto done = read_answer<operation_record>(reply.value()).and_then([&](const operation_record& begun) {
-        return outcome_of(await_end(at, id_of(begun)));
-      });
+      auto done = call_to_end(at, {"PUT", "/1.0/instances/" + name + "/state", {{"action", verb}, {"timeout", 30}}});
       if (!done && done.error().code != fault::wrong_state) // it runs already, or its member is evacuated
         require(false, "The instance " + name + " does not " + verb + ": " + done.error().message);
     }
   }
   for (auto& [pid, one] : at.processes)
-    require(one.name == fence_process, "The guest " + one.name + " runs unknown to the daemon of " + at.name);
+    require(!is_guest(one), "The guest " + one.name + " runs unknown to the daemon of " + at.name);
 }
 
 void check_former_member(const host& former) {
   auto left = things_at(records_of(*hosts().front()), location_of_member(former.id));
   require(left.empty(), "Lost data: " + (left.empty() ? "" : left.front().second) + " was on " + former.name);
+  // A request that was on its way may have reached it as a server on its own.
+  auto records = records_of(former);
+  auto is_own = [&](auto& name) { return !is_clustered(records) && records.get(table::instances, "default/" + name); };
   for (auto& [pid, one] : former.processes)
-    require(one.name == fence_process, "The guest " + one.name + " runs on " + former.name + ", which has left");
+    require(one.name == fence_process || is_own(one.name), one.name + " runs on " + former.name + ", which has left");
+}
+
+// A start that fails is reported and not repeated, and an evacuation stops what it cannot move.
+void check_kept_instances_run(const request_log& requests) {
+  auto& faults = faults_so_far().kinds;
+  if (faults.contains("failing drivers") || faults.contains("full disk")) return;
+  auto records = records_of(*hosts().front());
+  for (auto& key : keys_of(records, table::instances, in_project("default", kept_prefix))) {
+    auto member = find_member(records, member_at(location_in(table::instances, *records.get(table::instances, key))));
+    auto was_told = [&](auto& one) { return one.answer.find("did not start") != std::string::npos; };
+    require(host_named(member->name).find_process(key.substr(key.find('/') + 1)) != 0 ||
+                member->state != member_state::ACTIVE || std::ranges::any_of(requests, was_told),
+            "The instance " + key + " does not run, although nobody has stopped it");
+  }
 }
 
 } // namespace
 
-void check_final_state(const std::deque<request_record>& requests) {
+void check_final_state(const request_log& requests) {
   await_rest();
   note("the cluster is at rest");
-  if (has_left(*hosts().back())) check_former_member(*hosts().back());
-  for (auto* each : remaining_members()) {
-    check_answers(*each, requests);
-    check_existence(*each, requests);
+  bool was_forced =
+      is_outside(*hosts().back()) && std::ranges::count(requests, "force-member-out", &request_record::verb) > 0;
+  if (is_outside(*hosts().back()) && !was_forced) check_former_member(*hosts().back());
+  for (auto* each : std::span{hosts()}.first(3)) check_events(*each, requests, was_forced);
+  for (auto* each : remaining_members())
     for (const auto* pool : {local_pool, shared_pool}) check_volumes(*each, pool);
-  }
+  if (!was_forced) check_kept_instances_run(requests);
   for (auto* each : remaining_members()) stop_all_instances(*each);
 }
 

@@ -6,6 +6,6 @@ namespace troupe::sim {
 
 /// Waits until the cluster is at rest after the last fault, and fails the run unless its state agrees with what the
 /// operators were told. Needs a fiber. The invariants of running guests are in guests.hpp.
-void check_final_state(const std::deque<request_record>& requests);
+void check_final_state(const request_log& requests);
 
 } // namespace troupe::sim

@@ -1,14 +1,20 @@
+#include "runtime/fiber.hpp"
 #include "tests/sim/daemon.hpp"
 
 #include <algorithm>
 #include <random>
+#include <sys/file.h>
 #include <sys/random.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
-// The clocks, the random sources and the database's writes, in place of those of the C and C++ libraries.
+// The clocks, the random sources, locks and the database's writes, in place of those of the C and C++ libraries.
 
 using namespace troupe::sim;
+
+namespace {
+std::map<int, const process*> file_locks; // by descriptor
+} // namespace
 
 extern "C" int clock_gettime(clockid_t clock, timespec* into) noexcept {
   if (!has_begun()) return static_cast<int>(syscall(SYS_clock_gettime, clock, into));
@@ -18,6 +24,12 @@ extern "C" int clock_gettime(clockid_t clock, timespec* into) noexcept {
   return 0;
 }
 
+extern "C" time_t time(time_t* into) noexcept {
+  timespec exact{};
+  clock_gettime(CLOCK_REALTIME, &exact);
+  return into ? *into = exact.tv_sec : exact.tv_sec;
+}
+
 extern "C" ssize_t getrandom(void* into, size_t size, unsigned flags) {
   if (!has_begun()) return syscall(SYS_getrandom, into, size, flags);
   std::generate_n(static_cast<unsigned char*>(into), size, [] { return random_below(256); });
@@ -25,6 +37,28 @@ extern "C" ssize_t getrandom(void* into, size_t size, unsigned flags) {
 }
 
 unsigned std::random_device::_M_getval() { return has_begun() ? random_below(UINT32_MAX) : 0; }
+
+// Blocking work may hold a mutex while simulated time passes.
+extern "C" int pthread_mutex_lock(pthread_mutex_t* mutex) noexcept {
+  int result = 0;
+  while ((result = pthread_mutex_trylock(mutex)) == EBUSY) {
+    require(troupe::fiber::current() != nullptr, "An actor waits for a mutex");
+    wait_for(20ms);
+  }
+  return result;
+}
+
+extern "C" int flock(int fd, int operation) noexcept {
+  int result = static_cast<int>(syscall(SYS_flock, fd, operation));
+  if (result == 0 && has_begun()) file_locks[fd] = current_process();
+  return result;
+}
+
+// A descriptor that has been reused since is either not locked, or listed for its new process.
+void troupe::sim::release_file_locks(const process& of) {
+  for (auto [fd, owner] : file_locks)
+    if (owner == &of) syscall(SYS_flock, fd, LOCK_UN);
+}
 
 extern "C" int getloadavg(double* averages, int count) noexcept {
   std::fill_n(averages, count, 0.0);

@@ -7,9 +7,11 @@
 
 #include <cstring>
 #include <fstream>
+#include <openssl/rand.h>
 #include <sched.h>
 #include <spdlog/sinks/base_sink.h>
 #include <sys/mount.h>
+#include <sys/random.h>
 #include <sys/stat.h>
 
 // simulation SEED [--trace]: runs one seed. See docs/internals/simulation.md.
@@ -35,7 +37,19 @@ void isolate() {
   replace_proc_file("stat", "cpu 0 0 0 0 0 0 0 0 0 0\n");
   replace_proc_file("meminfo", "MemTotal: 67108864 kB\nMemAvailable: 60000000 kB\n");
   replace_proc_file("cpuinfo", "");
+  for (const auto* path : {"/etc", "/var/log"})
+    must(mount("tmpfs", path, "tmpfs", 0, "mode=755"), "Cannot mount a tmpfs");
+  std::ofstream{"/etc/passwd"} << "root:x:0:0::/:\nceph:x:1:1::/:\n";
+  std::ofstream{"/etc/nsswitch.conf"} << "passwd: files\n";
   static_cast<void>(raise_open_files());
+}
+
+// OpenSSL's own generator also mixes in the process ID.
+void seed_openssl() {
+  static const RAND_METHOD method{
+      .bytes = [](unsigned char* into, int size) -> int { return getrandom(into, size, 0) >= 0; }};
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+  RAND_set_rand_method(&method);
 }
 
 struct log_to_trace final : spdlog::sinks::base_sink<std::mutex> {
@@ -47,12 +61,12 @@ struct log_to_trace final : spdlog::sinks::base_sink<std::mutex> {
   void flush_() override {}
 };
 
-void simulate() {
-  form_cluster(one_in(4) ? 4 : 3);
-  auto end = now() + 30s;
+void simulate(uint64_t seed) {
+  form_cluster();
+  auto end = now() + 25s;
   bool have_faults_ended = false;
   start_fiber(nullptr, [&] {
-    inject_faults(end);
+    inject_faults(end, seed);
     have_faults_ended = true;
   });
   auto requests = run_workload(end);
@@ -61,6 +75,7 @@ void simulate() {
   std::printf("passed: %016lx", hash_of_run());
   for (auto& one : requests)
     if (one.told == request_record::result::succeeded) std::printf(" %s", one.verb.c_str());
+  for (auto& point : faults_so_far().crash_points) std::printf(" @%s", point.c_str());
   std::printf("\n");
 }
 
@@ -75,6 +90,7 @@ int main(int argc, char** argv) {
   log().sinks() = {std::make_shared<log_to_trace>()};
   log().set_level(spdlog::level::info);
   begin_world(*seed, traces);
-  run_world(simulate);
+  seed_openssl();
+  run_world([&] { simulate(*seed); });
   _exit(0);
 }

@@ -3,7 +3,6 @@
 
 import argparse
 import collections
-import os
 import pathlib
 import re
 import subprocess
@@ -54,7 +53,6 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=1)
     parser.add_argument("seeds", type=seeds_in, nargs="?", default=range(1, 201))
     options = parser.parse_args()
-    os.environ.pop("TROUPE_JITTER", None)  # its delays take real time, and would change what a seed means
     failed = []
     succeeded: collections.Counter[str] = collections.Counter()
     with ThreadPoolExecutor(options.jobs) as pool:
@@ -66,6 +64,8 @@ def main() -> int:
                 print(f"seed {seed}: {result}", flush=True)
     for seed in options.seeds if len(options.seeds) == 1 else failed[:TRACES_MAX]:
         print_trace(options.program, seed)
+    points = sorted(word[1:] for word in succeeded if word.startswith("@"))
+    print("\nCrashes at fault points:", ", ".join(f"{succeeded.pop('@' + point)} {point}" for point in points) or "none")
     print("\nRequests that succeeded:", ", ".join(f"{count} {verb}" for verb, count in succeeded.most_common()) or "none")
     print(f"{len(options.seeds) - len(failed)} of {len(options.seeds)} seeds passed")
     return 1 if failed or not succeeded else 0

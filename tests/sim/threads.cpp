@@ -103,10 +103,7 @@ loop::~loop() = default;
 void loop::post(std::function<void()> work) { sim::schedule(data_->in, {}, std::move(work)); }
 bool loop::on_thread() const noexcept { return fiber::current() == nullptr; }
 
-uv_loop_s* loop::raw() noexcept {
-  sim::require(false, "There is no model of sockets");
-  return nullptr;
-}
+uv_loop_s* loop::raw() noexcept { return nullptr; }
 
 loop::handle_ptr loop::after(std::chrono::milliseconds delay, std::function<void()> then) {
   auto made = std::make_unique<callback_handle>(loop_callback{data_->in, std::move(then)});

@@ -40,8 +40,9 @@ std::shared_ptr<simulated_transfer>& transfer_of(const std::string& operation) {
 }
 
 outcome<void> stop_before_last_round(services& with, const outgoing& what) {
-  saga_step halt{"instance.halt",
-                 {{"project", what.project}, {"name", what.name}, {"action", "stop"}, {"timeout", "30"}}};
+  saga_step halt{
+      "instance.halt",
+      {{"project", what.project}, {"name", what.name}, {"action", "stop"}, {"departs", "true"}, {"timeout", "30"}}};
   awaited<outcome<void>> done;
   with.system.spawn<caf::hidden>([&](caf::event_based_actor* self) { perform_steps(self, with, {halt}, done); });
   return done.get();
@@ -102,16 +103,18 @@ on_bus::member_streams simulated_streams(services& with) {
   return {send, receive};
 }
 
-caf::behavior transfers_actor(caf::event_based_actor* self, services& with) {
+caf::behavior listeners_actor(caf::event_based_actor* self, services& with, tls_listeners& listeners) {
   return handlers{
-      [self, &with](const step_act& act) -> answers<step_done> {
+      [self, &with, &listeners](const step_act& act) -> answers<step_done> {
+        if (act.kind().starts_with("door.")) return listeners.apply(), step_done{};
         if (act.kind() == "instance.receive")
           return with_driver(self, with, act,
                              [&with, act](const driver_ptr& pool) { return receive_volume(with, act, *pool); });
         transfer_of(act.operation())->is_accepted = true;
         return step_done{};
       },
-      [self, &with](const step_undo& undo) {
+      [self, &with](const step_undo& undo) -> answers<void> {
+        if (undo.kind().starts_with("door.")) return {};
         return with_driver(self, with, undo, [&with, undo](const driver_ptr& pool) {
           transfer_of(undo.operation())->is_broken = true;
           return undo_receiving(with.db, *pool, undo);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "gateway/bus/member_handlers.hpp"
+#include "gateway/trust/tls_listeners.hpp"
 
 namespace troupe::sim {
 
@@ -8,7 +9,7 @@ namespace troupe::sim {
 // either side crashes or is cancelled, or when they are disconnected.
 
 on_bus::member_streams simulated_streams(services& with);
-/// In place of the actor of the listeners, which performs the steps of the receiving side.
-caf::behavior transfers_actor(caf::event_based_actor* self, services& with);
+/// In place of the actor of the listeners, which also performs the steps of the receiving side.
+caf::behavior listeners_actor(caf::event_based_actor* self, services& with, tls_listeners& listeners);
 
 } // namespace troupe::sim

@@ -55,7 +55,10 @@ process* current_process() { return world->current; }
 
 // The rest of the task in which a process has crashed has no effect on others.
 void schedule(process* in, duration delay, std::function<void()> task) {
-  if (world->current && world->current->has_crashed) in = world->current;
+  schedule_past_crash(world->current && world->current->has_crashed ? world->current : in, delay, std::move(task));
+}
+
+void schedule_past_crash(process* in, duration delay, std::function<void()> task) {
   world->queue.emplace(now() + delay, queued_task{in, std::move(task)});
 }
 

@@ -30,6 +30,8 @@ duration now();
 /// Whose task runs; nullptr for the clients, the faults and the hosts themselves.
 process* current_process();
 void schedule(process* in, duration delay, std::function<void()> task);
+/// The same, even if the current process has crashed.
+void schedule_past_crash(process* in, duration delay, std::function<void()> task);
 /// Runs tasks until `main` has returned, which runs on a fiber.
 void run_world(const std::function<void()>& main);
 

@@ -1,0 +1,203 @@
+#include "tests/sim/requests.hpp"
+
+#include "actors/records/location.hpp"
+#include "actors/records/records.hpp"
+#include "tests/sim/ceph.hpp"
+#include "tests/sim/restic.hpp"
+#include "tests/sim/setup.hpp"
+
+#include <algorithm>
+
+namespace troupe::sim {
+namespace {
+
+std::string any_name() { return any_of<std::string>({"a", "b", "c", "d", "e"}); }
+std::string any_pool() { return one_in(2) ? local_pool : shared_pool; }
+std::string any_target() { return "?target=" + any_of(hosts())->name; }
+
+/// The key of a record, without the project.
+std::string existing(const request_record& of, table where, bool may_be_kept = true) {
+  auto keys = keys_of(records_of(*of.entry), where);
+  if (!may_be_kept) std::erase_if(keys, [](auto& key) { return key.find(kept_prefix) != key.npos; });
+  if (keys.empty()) return "none/none";
+  auto key = any_of(keys);
+  return key.substr(key.find('/') + 1);
+}
+
+// ---- instances
+
+std::string any_instance(const request_record& of) { return "/1.0/instances/" + existing(of, table::instances); }
+std::string any_disposable(const request_record& of) {
+  return "/1.0/instances/" + existing(of, table::instances, false);
+}
+
+void create_instance(request_record& one) {
+  one.stays_with_member = one_in(2);
+  one.request = {"POST", "/1.0/instances" + (one.stays_with_member ? any_target() : ""),
+                 empty_instance(any_name(), any_pool())};
+}
+
+void copy_instance(request_record& one) {
+  json source{{"type", "copy"}, {"source", existing(one, table::instances)}};
+  one.request = {"POST", "/1.0/instances" + any_target(), {{"name", any_name()}, {"source", source}}};
+}
+
+void start_instance(request_record& one) { one.request = {"PUT", any_instance(one) + "/state", {{"action", "start"}}}; }
+void stop_instance(request_record& one) {
+  one.request = {"PUT", any_disposable(one) + "/state", {{"action", "stop"}, {"timeout", 30}, {"force", one_in(2)}}};
+}
+void freeze_instance(request_record& one) {
+  one.request = {"PUT", any_disposable(one) + "/state", {{"action", "freeze"}}};
+}
+void rename_instance(request_record& one) { one.request = {"POST", any_disposable(one), {{"name", any_name()}}}; }
+void remove_instance(request_record& one) { one.request = {"DELETE", any_disposable(one)}; }
+void take_snapshot(request_record& one) {
+  one.request = {"POST", any_instance(one) + "/snapshots", {{"name", 's' + one.user()}}};
+}
+void move_instance(request_record& one) {
+  one.request = {"POST", any_instance(one) + any_target(), {{"migration", true}}};
+}
+
+// ---- volumes and profiles
+
+std::string volumes_of(const std::string& pool) { return "/1.0/storage-pools/" + pool + "/volumes/custom"; }
+
+/// Its pool and name.
+std::pair<std::string, std::string> any_volume(const request_record& of) {
+  auto key = existing(of, table::custom_volumes);
+  return {key.substr(0, key.find('/')), key.substr(key.find('/') + 1)};
+}
+
+void add_volume(request_record& one) {
+  one.stays_with_member = true;
+  one.request = {"POST", volumes_of(any_pool()) + any_target(), {{"name", any_name()}}};
+}
+
+void copy_volume(request_record& one) {
+  auto [pool, name] = any_volume(one);
+  json source{{"type", "copy"}, {"pool", pool}, {"name", name}};
+  one.request = {"POST", volumes_of(any_pool()) + any_target(), {{"name", any_name()}, {"source", source}}};
+}
+
+void relocate_volume(request_record& one) {
+  auto [pool, name] = any_volume(one);
+  json body{{"name", name}, {"migration", true}, {"source", {{"location", one.entry->name}}}};
+  one.request = {"POST", volumes_of(pool) + '/' + name + any_target(), body};
+}
+
+void remove_volume(request_record& one) {
+  auto [pool, name] = any_volume(one);
+  one.request = {"DELETE", volumes_of(pool) + '/' + name};
+}
+
+void add_profile(request_record& one) {
+  one.stays_with_member = true;
+  one.request = {"POST", "/1.0/profiles", {{"name", 'p' + one.user()}}};
+}
+
+// Two documents share some names with each other, and with the other requests.
+void apply_document(request_record& one) {
+  json document{{"name", any_of<std::string>({"first", "second"})}};
+  for (std::string name : {"a", "x", "y"}) {
+    if (one_in(2)) document["profiles"].push_back({{"name", 'p' + name}, {"description", one.user()}});
+    if (one_in(3)) document["storage_volumes"].push_back({{"name", name}, {"pool", local_pool}});
+    if (one_in(2)) continue;
+    auto& instance = document["instances"].emplace_back(empty_instance(name, name == "x" ? shared_pool : local_pool));
+    instance["state"] = one_in(2) ? "running" : "stopped";
+  }
+  one.request = {"POST", "/1.0/apply", {{"document", document}, {"prune", !one_in(3)}}};
+}
+
+// ---- backups
+
+void run_backup(request_record& one) {
+  one.stays_with_member = true;
+  one.request = {"POST", "/1.0/backup-jobs/job/state" + any_target(), {{"action", "run"}}};
+}
+
+void restore_backup(request_record& one) {
+  if (auto ids = stored_backup_ids(); !ids.empty())
+    one.request = {"POST", "/1.0/backup-jobs/job/backups/" + any_of(ids) + "/restore", {{"name", any_name()}}};
+}
+
+// ---- members and disks
+
+rest_call member_state_request(const std::string& member, const char* action) {
+  return {"POST", "/1.0/cluster/members/" + member + "/state", {{"action", action}}};
+}
+
+// One member at a time is evacuated, so that the others have work.
+void evacuate_or_restore(request_record& one) {
+  auto members = all_members(records_of(*one.entry));
+  if (members.empty()) return; // it has just joined
+  auto out = std::ranges::find_if(members, [](auto& each) { return each.state != member_state::ACTIVE; });
+  one.request = out == members.end() ? member_state_request(any_of(members).name, "evacuate")
+                                     : member_state_request(out->name, "restore");
+}
+
+void rebalance(request_record& one) { one.request = {"POST", "/1.0/cluster/rebalance", json::object()}; }
+
+void add_member(request_record& one) {
+  auto& newcomer = *hosts().back();
+  if (member_named(records_of(*one.entry), newcomer.name) || one_in(2)) return; // so that some joins come late
+  one.request = join_request(*one.entry, newcomer).value_or(rest_call{});
+  one.entry = &newcomer;
+}
+
+// The last host leaves: by force if it is offline, and otherwise after its evacuation.
+void remove_member(request_record& one) {
+  auto member = member_named(records_of(*one.entry), hosts().back()->name);
+  if (!member) return;
+  if (!member->online) one.verb = "force-member-out";
+  if (chosen_scenario().has_cloud) {
+    allow_erasure(*hosts().back(), {}, !member->online);
+    one.request = {"POST", "/1.0/cloud", {{"action", "remove"}, {"member", member->name}, {"force", !member->online}}};
+  } else if (member->online && member->state == member_state::ACTIVE) {
+    one.verb = "evacuate-or-restore";
+    one.request = member_state_request(member->name, "evacuate");
+  } else {
+    one.request = {"DELETE", "/1.0/cluster/members/" + member->name + (member->online ? "" : "?force=1")};
+  }
+}
+
+void change_disks(request_record& one) {
+  auto& member = *any_of(hosts());
+  auto path = any_of(disks_of(member));
+  bool adds = !has_osd(path) || one_in(4);
+  one.verb = adds ? "add-disk" : "remove-disk";
+  if (!adds) allow_erasure(member, path, false);
+  json disks = json::array({{{"path", path}}});
+  one.request = {"POST", "/1.0/cloud", {{"action", one.verb + 's'}, {"member", member.name}, {"disks", disks}}};
+}
+
+} // namespace
+
+std::vector<action> possible_actions() {
+  auto& has = chosen_scenario();
+  std::vector<action> out{
+      {"create", 4, create_instance, "instance-created"},
+      {"start", 4, start_instance, "instance-started"},
+      {"stop", 3, stop_instance},
+      {"freeze", 1, freeze_instance, "instance-paused"},
+      {"delete", 2, remove_instance, "instance-deleted"},
+      {"rename", 3, rename_instance, "instance-renamed"},
+      {"snapshot", 1, take_snapshot, "instance-snapshot-created"},
+      {"copy", 2, copy_instance},
+      {"move", 5, move_instance},
+      {"evacuate-or-restore", 2, evacuate_or_restore},
+      {"rebalance", 1, rebalance},
+      {"create-volume", 1, add_volume, "storage-volume-created"},
+      {"copy-volume", 1, copy_volume},
+      {"move-volume", 1, relocate_volume},
+      {"delete-volume", 1, remove_volume, "storage-volume-deleted"},
+      {"create-profile", 1, add_profile, "profile-created"},
+      {"apply", 3, apply_document},
+  };
+  if (has.has_backups) out.insert(out.end(), {{"backup", 4, run_backup}, {"restore-backup", 2, restore_backup}});
+  if (has.has_cloud) out.push_back({"disks", 5, change_disks});
+  if (has.fourth == scenario::fourth_host::joins) out.push_back({"join", 3, add_member});
+  if (has.fourth == scenario::fourth_host::leaves) out.push_back({"remove-member", 3, remove_member});
+  return out;
+}
+
+} // namespace troupe::sim
