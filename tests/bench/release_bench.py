@@ -1,10 +1,11 @@
-"""exec, launch, backup, operations and lists beside another build, in turns in one run. TROUPE_OLDER names its programs' directory; without it the build runs beside
+"""exec, launch, backup, operations, events and lists beside another build, in turns in one run. TROUPE_OLDER names its programs' directory; without it the build runs beside
 itself, which shows the noise. The ratio is this build's median to the other's."""
 
 import os
 import pathlib
 
 from bench_client import BenchDaemon, Timings, exec_true, report
+from event_stream import EventStream
 from exec_bench import running
 from troupe_e2e import BIN
 
@@ -29,6 +30,13 @@ def one_round(daemon, client, timings):
             client.call("PATCH", url, {"config": {"user.n": str(number)}})
         with timings.time("list"):
             client.raw("GET", "/1.0/instances?recursion=1")
+    with EventStream(daemon.dir, 60, type="lifecycle") as stream:
+        updates = (frame for frame in stream if frame["metadata"]["action"] == "instance-updated")
+        for number in range(25):
+            with timings.time("event"):
+                client.send("PATCH", url, {"config": {"user.e": str(number)}})
+                next(updates)
+            client.receive()
     client.call("DELETE", url)
 
 
