@@ -1,5 +1,7 @@
 #include "gateway/apply/apply_steps.hpp"
 
+#include "actors/messaging/cluster_view.hpp"
+#include "actors/messaging/member_calls.hpp"
 #include "actors/messaging/readiness.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/members.hpp"
@@ -10,6 +12,7 @@
 #include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
+#include "runtime/awaited.hpp"
 
 namespace troupe {
 
@@ -20,6 +23,8 @@ NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(planned_change, action, of, changes, created_
 namespace {
 
 constexpr warning_kind partial_rollback{"Apply was not rolled back completely", schema::Warning::Severity::MODERATE};
+constexpr warning_kind pending_rollback{"Rollback of an apply is pending", schema::Warning::Severity::HIGH};
+constexpr std::chrono::minutes rollback_age_max{10}; // later, what an interrupted apply has created may be in service
 constexpr int update_attempts = 5;
 constexpr std::chrono::milliseconds actor_restart_pause{500};
 constexpr std::chrono::minutes late_event_patience{1}; // until the event of another cluster member is in this one's log
@@ -95,11 +100,18 @@ public:
     return step_result{{{}, {erase(table::meta, key_)}}};
   }
 
-  outcome<void> undo() {
+  outcome<void> undo(bool is_recovered) {
     if (!journal_) return {};
     if (!journal_->changes.empty()) {
-      auto undone = while_unavailable([this] { return take_back(); });
-      if (!undone) return failure_of(journal_->changes.front().of, undone.error());
+      is_recovered_ = is_recovered;
+      auto of = journal_->changes.front().of;
+      if (auto undone = while_unavailable([this] { return take_back(); }); !undone) {
+        raise_warning(session_.with, pending_rollback, of.project, of.url(),
+                      "The operation " + session_.head.parent + " could not roll it back: " + undone.error().message +
+                          ". It tries again at the next start of the daemon, and at the next apply of the document");
+        return failure_of(of, undone.error());
+      }
+      if (is_recovered) resolve_warning(session_.with, pending_rollback, of.project, of.url());
     }
     return commit_write(erase(table::meta, key_));
   }
@@ -200,7 +212,43 @@ private:
     return {};
   }
 
+  // The events of the other members tell what has happened while this one was away. A member's answer about an
+  // operation is passed on when its events are here.
+  outcome<void> catch_up_with_events() const {
+    auto& with = session_.with;
+    if (!is_recovered_ || !is_clustered(with.db.read())) return {};
+    auto now = with.cluster->now();
+    if (!now.current || now.leader == 0) return fail(fault::unavailable, "The cluster has no leader");
+    std::vector<awaited<outcome<std::string>>> answers;
+    for (auto& one : all_members(with.db.read()))
+      if (one.online && one.id != now.self)
+        call_member_by_rest(with, one.id, {"GET", "/1.0/operations/" + session_.head.parent}, answers.emplace_back());
+    for (auto& one : answers) static_cast<void>(one.get());
+    return {};
+  }
+
+  bool is_late() const {
+    auto own = load<schema::Operation>(session_.with.db.read(), table::operations, session_.head.parent);
+    auto age = own ? now_ns() - own->read([](auto op) { return op.getCreatedAt(); }) : 0;
+    return is_recovered_ && std::chrono::nanoseconds{age} > rollback_age_max;
+  }
+
+  /// Why the change has to stay; "" if it need not. `event`: the last one before others could see the change.
+  std::string reason_to_keep(const planned_change& change, uint64_t event) const {
+    const auto& db = session_.with.db;
+    if (is_replaced(subject_after(change), event)) return "It was renamed or deleted during the apply";
+    if (is_recovered_ && event != 0 && is_superseded_since(db, event, session_.head.parent))
+      return "It was left as it is, because the document has been applied again";
+    bool is_start = change.action == "start" || change.action == "unfreeze";
+    if (!is_start && (change.action != "create" || !change.of.has_data())) return "";
+    std::string kept = is_start ? "It was not stopped" : "It was not deleted";
+    if (event != 0 && is_used_by_others_since(db, change.of, event, session_.head.parent))
+      return kept + ", because another client has used it";
+    return is_late() ? kept + ", because it may have been in use since the apply was interrupted" : "";
+  }
+
   outcome<void> take_back() {
+    TRY(catch_up_with_events());
     if (journal_->result.empty()) {
       auto repeated = send_request();
       if (journal_->result.empty()) return repeated;
@@ -211,8 +259,8 @@ private:
     auto session = session_.with_all_permissions();
     const auto& change = journal_->changes.front();
     uint64_t number = event ? event->read([](auto e) { return e.getSeq(); }) : 0;
-    if (is_replaced(subject_after(change), std::max(number, journal_->since)))
-      return leave_in_place(change.of, "It was renamed or deleted during the apply");
+    if (auto why = reason_to_keep(change, std::max(number, journal_->since)); !why.empty())
+      return leave_in_place(change.of, why);
     if (change.action == "update") return take_back_update(session, change, number);
     if (change.action == "rename") return rename_back(session, change);
     if (change.action != "create") return restore_power_state(session, change);
@@ -229,7 +277,9 @@ private:
       return leave_in_place(of, alone.error().message);
     auto created = std::ranges::find(committed, field_path{"created_at"}, &field_change::path);
     bool has_time = created != committed.end() && !created->is_redacted;
-    return delete_resource(session, of, has_time ? created->after.get<std::string>() : "", true);
+    auto done = delete_resource(session, of, has_time ? created->after.get<std::string>() : "", true);
+    if (done || has_unknown_outcome(done.error()) || may_have_lost_reply(done.error())) return done;
+    return leave_in_place(of, "It was not deleted: " + done.error().message); // something that has stayed uses it
   }
 
   // A value that was set after the step's own event (0: unknown) is not the step's any more.
@@ -252,7 +302,8 @@ private:
   api_session session_;
   const std::string key_;
   std::optional<step_journal> journal_;
-  bool is_retried_ = false; // the ETag has changed between the read and the update
+  bool is_recovered_ = false; // the undo follows a restart, or an attempt that has failed
+  bool is_retried_ = false;   // the ETag has changed between the read and the update
 };
 
 } // namespace
@@ -268,7 +319,7 @@ outcome<step_result> do_apply_step(services& with, local_api& api, const step_ac
 }
 
 outcome<void> undo_apply_step(services& with, local_api& api, const step_undo& undo) {
-  return apply_step_runner{with, api, undo}.undo();
+  return apply_step_runner{with, api, undo}.undo(undo->getRecovered());
 }
 
 } // namespace troupe

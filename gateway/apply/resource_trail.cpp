@@ -1,5 +1,6 @@
 #include "gateway/apply/resource_trail.hpp"
 
+#include "actors/operations/operation_record.hpp"
 #include "actors/records/project_homes.hpp"
 #include "gateway/views/event_scope.hpp"
 #include "messages/config_key.hpp"
@@ -8,9 +9,10 @@
 namespace troupe {
 namespace {
 
-/// Visits the lifecycle events after that number until `visit` returns false. No read view is held for long.
-void scan_lifecycle(const store& db, uint64_t after,
-                    const std::function<bool(const snapshot&, const message<schema::Event>&)>& visit) {
+using event_visitor = std::function<bool(const snapshot&, const message<schema::Event>&)>;
+
+/// Visits the events of that type after that number until `visit` returns false. No read view is held for long.
+void scan_events(const store& db, schema::Event::Type type, uint64_t after, const event_visitor& visit) {
   constexpr size_t events_per_view = 8192;
   for (size_t seen = events_per_view; seen == events_per_view;) {
     seen = 0;
@@ -18,10 +20,27 @@ void scan_lifecycle(const store& db, uint64_t after,
     records.scan_from(table::events, event_key(after + 1), [&](std::string_view key, std::string_view bytes) {
       after = event_seq(key);
       auto event = message<schema::Event>::from_bytes(bytes);
-      bool is_lifecycle = event.read([](auto e) { return e.getType() == schema::Event::Type::LIFECYCLE; });
-      return (!is_lifecycle || visit(records, event)) && ++seen < events_per_view;
+      bool is_wanted = event.read([&](auto e) { return e.getType() == type; });
+      return (!is_wanted || visit(records, event)) && ++seen < events_per_view;
     });
   }
+}
+
+void scan_lifecycle(const store& db, uint64_t after, const event_visitor& visit) {
+  scan_events(db, schema::Event::Type::LIFECYCLE, after, visit);
+}
+
+/// Whether an operation that matches, as it is now, has had an event after that number.
+bool has_operation_since(const store& db, uint64_t after,
+                         const std::function<bool(schema::Operation::Reader)>& matches) {
+  bool is_found = false;
+  scan_events(db, schema::Event::Type::OPERATION, after, [&](const snapshot& records, const auto& event) {
+    auto id = event.read([](auto e) { return text(e.getEntity()); });
+    auto found = load<schema::Operation>(records, table::operations, id);
+    is_found = found && found->read(matches);
+    return !is_found;
+  });
+  return is_found;
 }
 
 std::string holding_project(const snapshot& records, const resource_ref& of) {
@@ -121,6 +140,37 @@ std::set<field_path> fields_updated_since(const store& db, const resource_ref& o
     return true;
   });
   return out;
+}
+
+bool is_used_by_others_since(const store& db, const resource_ref& of, uint64_t event, std::string_view operation) {
+  auto path = nested_path(holding_project(db.read(), of), of.path) + '/';
+  auto is_use = [&](schema::Event::Reader e) {
+    if (e.getRequestor().getUsername().size() == 0 || view(e.getAction()).ends_with("-retrieved")) return false;
+    if (view(e.getOperation()) == operation || std::ranges::count(to_vector(e.getAncestors()), operation) > 0)
+      return false;
+    auto subject = subject_of_event(e);
+    return (nested_path(holding_project(e, subject), subject.path) + '/').starts_with(path);
+  };
+  bool is_used = false;
+  scan_lifecycle(db, event, [&](const snapshot&, const message<schema::Event>& later) {
+    is_used = later.read(is_use);
+    return !is_used;
+  });
+  auto is_command = [entity = "instance/" + in_project(of.project, of.name())](schema::Operation::Reader op) {
+    return view(op.getKind()) == "instance.exec" && view(op.getEntity()) == entity; // it has no lifecycle event
+  };
+  return is_used || (of.type == "instance" && has_operation_since(db, event, is_command));
+}
+
+bool is_superseded_since(const store& db, uint64_t event, std::string_view operation) {
+  using state = schema::Operation::State;
+  auto own = load<schema::Operation>(db.read(), table::operations, operation);
+  if (!own) return false;
+  auto entity = own->read([](auto op) { return text(op.getEntity()); });
+  return has_operation_since(db, event, [&](schema::Operation::Reader op) {
+    return view(op.getEntity()) == entity && view(op.getId()) != operation &&
+           (!is_over(op.getState()) || op.getState() == state::SUCCEEDED);
+  });
 }
 
 bool is_in_same_project(const snapshot& records, const resource_ref& of, schema::Event::Reader event) {

@@ -19,6 +19,12 @@ bool is_same_since(const store& db, const resource_ref& of, uint64_t event);
 /// The fields that updates under this name have changed after the event with that number.
 std::set<field_path> fields_updated_since(const store& db, const resource_ref& of, uint64_t event);
 
+/// Whether a client has acted on the resource or a part of it after that event, other than through `operation`.
+bool is_used_by_others_since(const store& db, const resource_ref& of, uint64_t event, std::string_view operation);
+
+/// Whether another operation on the same entity runs or has taken effect after that event.
+bool is_superseded_since(const store& db, uint64_t event, std::string_view operation);
+
 /// Whether `of` still leads to the project that held the event's resource. A project's features can change that.
 bool is_in_same_project(const snapshot& records, const resource_ref& of, schema::Event::Reader event);
 

@@ -172,7 +172,7 @@ outcome<member_id> to_rebalancer(const routing& it) {
   return is_known && !it.reads() ? it.if_online(it.with.cluster->now().leader) : this_member;
 }
 
-// One member runs all applies, so that two of the same document cannot overlap.
+// The leader runs all applies, so that two of the same document overlap only after it has changed.
 outcome<member_id> to_applier(const routing& it) {
   bool is_known = all_members_have_format(it.records, apply_format);
   return is_known && !it.reads() ? it.if_online(it.with.cluster->now().leader) : this_member;

@@ -5,10 +5,11 @@ import json
 import socket
 import subprocess
 import unittest
+from unittest import mock
 
 from https_e2e import RolesTest
 from identities import Identity
-from troupe_e2e import BIN, COMMAND_SECONDS
+from troupe_e2e import BIN, COMMAND_SECONDS, eventually
 
 VOLUMES, ZONES = "/1.0/storage-pools/default/volumes/custom", "/1.0/network-zones"
 TSIG_KEY = "bWFya2VyLXRzaWch"
@@ -24,7 +25,7 @@ def instance_from(server, name):
 
 class ApplyGuards(RolesTest):
     driver = "dir"
-    process_env = {"no_proxy": "127.0.0.1"}
+    process_env = {"no_proxy": "127.0.0.1", "TROUPE_FAULTS": ""}
 
     def tearDown(self):
         for url in [*self.daemon.get(VOLUMES), *self.daemon.get(ZONES), *self.daemon.get("/1.0/profiles")]:
@@ -89,6 +90,37 @@ class ApplyGuards(RolesTest):
             self.apply(volumes("second", "listed"))
         self.assertEqual([self.daemon.get(f"{collection}/{name}")["description"] for collection, name in replaced], ["theirs"] * 3)
         self.assertEqual([self.exists(url) for url in (f"{VOLUMES}/own", f"{VOLUMES}/listed", f"{ZONES}/a.test/records/www")], [False, True, True])
+
+    def partial_rollbacks(self):
+        return {one["entity_url"].split("?")[0]: one["last_message"] for one in self.daemon.get("/1.0/warnings?recursion=1") if "not rolled back" in one["type"]}
+
+    def killed_apply(self, word):
+        """Returns the name of the running instance that it has created, on a volume and a profile that it has created too."""
+        name = self.daemon.name(word)
+        instance = {"name": name, "image": "busybox", "state": "running", "profiles": ["default", word]}
+        document = {**volumes(word, word), "instances": [instance],
+                    "profiles": [{"name": word, "devices": {"data": {"type": "disk", "pool": "default", "source": word, "path": "/data"}}}]}
+        self.must("POST", "/internal/faults", {"arm": "apply.document/apply.record/begun=kill"})
+        self.apply(document, check=False)
+        self.daemon.process.wait(COMMAND_SECONDS)
+        return name
+
+    def test_a_late_rollback_keeps_what_may_be_in_service(self):
+        early = self.killed_apply("early")
+        self.daemon.start()
+        eventually(lambda: not self.exists(f"{VOLUMES}/early"), "the rollback")
+        self.assertFalse(self.exists(f"/1.0/instances/{early}"))
+        late = self.killed_apply("late")
+        with mock.patch.object(self.daemon, "process_env", {"TROUPE_FAULTS": "member/next-hour=fail"}):
+            self.daemon.start()
+        eventually(lambda: f"{VOLUMES}/late" in self.partial_rollbacks(), "the rollback")
+        self.assertIn("may have been in use", self.partial_rollbacks()[f"/1.0/instances/{late}"])
+        self.daemon.exec(late, "touch", "/data/written")
+        eventually(lambda: "running" not in self.daemon.get("/1.0/operations"), "its end")
+        self.daemon.delete(late)
+        self.must("DELETE", "/1.0/profiles/late")
+        self.daemon.stop()
+        self.daemon.start()
 
     def test_a_rollback_keeps_a_value_that_was_set_since(self):
         self.must("POST", "/1.0/profiles", {"name": "web", "config": {"user.a": "old", "user.b": "old"}})

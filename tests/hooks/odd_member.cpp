@@ -12,7 +12,9 @@ int64_t true_time() asm("__real__ZN6troupe6now_nsEv");
 int64_t skewed_time() asm("__wrap__ZN6troupe6now_nsEv");
 
 int64_t skewed_time() {
-  static const std::chrono::nanoseconds skew = std::chrono::seconds{fails_at_point("member/clock") ? 60 : 0};
+  static const std::chrono::nanoseconds skew = std::chrono::minutes{fails_at_point("member/clock")       ? 1
+                                                                    : fails_at_point("member/next-hour") ? 60
+                                                                                                         : 0};
   return true_time() + skew.count();
 }
 
