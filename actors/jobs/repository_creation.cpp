@@ -15,7 +15,8 @@ namespace troupe {
 namespace {
 
 constexpr const char* creation_claim_key = "backup repository creation";
-constexpr std::chrono::seconds creation_claim_time{200}; // longer than the time limits of a creation
+constexpr const char* creation_holder_key = "backup repository creator"; // MEMBER CLAIM; older releases set none
+constexpr std::chrono::seconds creation_claim_time{200};                 // longer than the time limits of a creation
 constexpr std::chrono::seconds directory_lock_patience{60};
 
 /// Leaves `lock` open, and locked if the file system can.
@@ -27,15 +28,20 @@ outcome<void> lock_file(const std::string& path, unique_fd& lock) {
   return {};
 }
 
-// A claim expires, because its member may have died. That member's clock may have been ahead.
+// A claim expires, because its member may have died. That member's clock may have been ahead. The caller has this
+// member's turn, so a claim of this member is that of an interrupted job.
 outcome<void> claim_creation(const job_run& run) {
+  auto holder = std::to_string(own_member(run.with.db.read())) + ' ';
   for (;;) {
     auto seen = unchanged(run.with.db.read(), table::counters, creation_claim_key);
     std::chrono::seconds age{now_seconds() - parse_number<int64_t>(seen.value.value_or("")).value_or(0)};
     auto is_free = [&] { return unchanged(run.with.db.read(), seen.where, seen.key).value != seen.value; };
-    if (is_clustered(run.with.db.read()) && age < creation_claim_time)
+    bool is_own = run.with.db.read().get(table::counters, creation_holder_key) == holder + seen.value.value_or("");
+    if (is_clustered(run.with.db.read()) && !is_own && age < creation_claim_time)
       TRY(run.context.await_records(std::min(creation_claim_time - age, creation_claim_time), is_free));
-    auto claimed = run.context.commit({{seen}, {{seen.where, seen.key, std::to_string(now_seconds())}}});
+    auto claim = std::to_string(now_seconds());
+    auto claimed = run.context.commit(
+        {{seen}, {{seen.where, seen.key, claim}, {table::counters, creation_holder_key, holder + claim}}});
     if (claimed || claimed.error().code != fault::precondition) return claimed;
   }
 }
@@ -109,7 +115,7 @@ outcome<void> prepare_repository(job_run& run) {
         return remember_repository(run);
       });
   TRY(run.context.commit_planned([](const snapshot&) {
-    return batch{{}, {erase(table::counters, creation_claim_key)}};
+    return batch{{}, {erase(table::counters, creation_claim_key), erase(table::counters, creation_holder_key)}};
   }));
   return done;
 }
