@@ -100,7 +100,11 @@ outcome<void> become_member(job_context& job, const cluster_entry& entry) {
       return welcome.read([&](auto w) { return joining_batch(records, w, record_of(own), as_witness); });
     };
   }
-  return job.ask<void>(role::members, letter{change_members{plan}});
+  auto done = job.ask<void>(role::members, letter{change_members{plan}});
+  if (done || entry.members.empty()) return done;
+  return fail(done.error().code, done.error().message +
+                                     ". The cluster has admitted this server; before you try again, " +
+                                     "run \"troupe cluster remove " + entry.name + "\" on a member");
 }
 
 } // namespace
