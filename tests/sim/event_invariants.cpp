@@ -58,6 +58,22 @@ void check_answers(const change_log& events, const request_log& requests, bool h
   }
 }
 
+// The silence of a new member counts from its admission.
+void check_offline_marks(const host& at) {
+  constexpr std::chrono::nanoseconds too_soon = 2s;
+  std::map<std::string, int64_t> admitted;
+  records_of(at).scan(table::events, "", [&](std::string_view, std::string_view bytes) {
+    message<schema::Event>::from_bytes(bytes).read([&](schema::Event::Reader event) {
+      auto key = std::to_string(event.getOrigin()) + ' ' + text(event.getEntity()); // clocks differ
+      if (view(event.getAction()) == "cluster-member-added") admitted[key] = event.getTime();
+      if (view(event.getAction()) != "cluster-member-offline" || !admitted.contains(key)) return;
+      auto age = event.getTime() - admitted[key];
+      require(age < 0 || age > too_soon.count(), text(event.getEntity()) + " was marked offline at its admission");
+    });
+    return true;
+  });
+}
+
 void check_records_are_sum(const host& at, const change_log& events) {
   std::map<std::string, int> balance;
   for (auto& one : events) {
@@ -144,6 +160,7 @@ void check_events(const host& at, const request_log& requests, bool has_gaps) {
   faults.erase("failing drivers");
   require(!faults.empty() || std::ranges::count(events, "cluster-member-offline", &logged_change::action) == 0,
           "A member was marked offline without a fault");
+  check_offline_marks(at);
   if (has_gaps) return;
   check_records_are_sum(at, events);
   check_deletions_were_asked(events, requests);
