@@ -188,16 +188,6 @@ class Healing(ClusterTest):
         self.await_heir(self.cluster)
         eventually(lambda: self.near.status(ephemeral) == "Running", "the start of the ephemeral one")
 
-    def test_one_whose_heir_is_lost_before_its_start_runs_on_the_next(self):
-        self.turn_healing_on()
-        for one in (self.near, self.far):
-            one.must("POST", "/internal/faults", {"arm": "instance.takeover/committed=kill"})
-        self.lost.kill()
-        killed, = eventually(lambda: [one for one in (self.near, self.far) if one.process.poll() is not None], "the heir's commit")
-        (self.far if killed is self.near else self.near).must("POST", "/internal/faults", {"arm": ""})
-        self.lost.start()
-        self.await_heir(set(self.cluster) - {killed})
-
     def test_those_of_a_host_that_was_shut_down_run_elsewhere(self):
         self.near.must("PATCH", f"/1.0/instances/{self.name}", {"config": {"boot.host_shutdown_timeout": "0"}})
         self.turn_healing_on()

@@ -1,4 +1,4 @@
-"""Instances between the members of a cluster: moves, copies, evacuation, and a member that is killed at each moment of a move."""
+"""Instances between the members of a cluster: moves, copies, evacuation, and a member that is killed during a move."""
 
 import contextlib
 import http.client

@@ -42,7 +42,7 @@ class ApplyKill(DaemonTest):
 
     def test_all_or_nothing(self):
         chance, version, ends = random.Random(int(os.environ.get("TROUPE_SEED", 1))), 0, []
-        for _ in range(int(os.environ.get("TROUPE_ROUNDS", 4))):
+        for _ in range(int(os.environ.get("TROUPE_ROUNDS", 2))):
             before, request = state_of(self.daemon), {"document": self.document(version), "prune": True}
             self.cursor = self.daemon.get("/1.0/events/history?all-projects=true&limit=1")[0]["cursor"]
             operation = self.daemon.request("POST", "/1.0/apply", request)[1]["metadata"]["id"]

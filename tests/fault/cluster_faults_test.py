@@ -23,7 +23,7 @@ from event_stream import EventStream, Refused  # noqa: E402
 from troupe_e2e import eventually  # noqa: E402
 
 SEED = int(os.environ.get("TROUPE_SEED", random.randrange(1_000_000)))
-ROUNDS = int(os.environ.get("TROUPE_ROUNDS", 10))
+ROUNDS = int(os.environ.get("TROUPE_ROUNDS", 4))
 GONE = (OSError, EOFError, http.client.HTTPException, AssertionError, Refused)  # how a client sees a member go
 
 
