@@ -75,7 +75,7 @@ outcome<void> cloud::erase_disk(const std::string& path,
   TRY(check({path, osd.empty() ? "" : "ceph_bluestore", osd, {}}));
   if (!osd.empty())
     sim::lose_copy(osd, sim::erasable_disks.contains(path) ? std::optional{sim::erasable_disks[path]} : std::nullopt);
-  std::ofstream{path, std::ios::trunc};
+  std::ofstream emptied{path, std::ios::trunc};
   return {};
 }
 

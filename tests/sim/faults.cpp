@@ -53,18 +53,27 @@ void for_a_while(host& on) {
   on.*Fault = false;
 }
 
-// The wait keeps the restarts within the supervisors' budget.
-void kill_actor(host& on) {
+void kill_one_actor(host& on, const std::string& id_prefix) {
   auto all = on.running->with->actors->all();
-  auto wanted = any_of<std::string>({"", "instance", "operation", "moves", "pool"});
   std::erase_if(all,
-                [&](auto& one) { return one->id == "root" || one->id == "parts" || !one->id.starts_with(wanted); });
+                [&](auto& one) { return one->id == "root" || one->id == "parts" || !one->id.starts_with(id_prefix); });
   if (all.empty()) return;
   schedule(on.running, {}, [&on, victim = any_of(all)] {
     note("the actor " + victim->id + " is killed");
     ++on.actor_kills;
     caf::anon_send_exit(victim->address, caf::exit_reason::kill);
   });
+}
+
+// At a fault point, a commit or a step is under way. The wait keeps the restarts within the supervisors' budget.
+void kill_actor(host& on) {
+  if (one_in(2)) {
+    on.points_until_kill = 1 + random_below(10);
+    wait_until([&] { return on.points_until_kill == 0; }, 2s);
+    on.points_until_kill = 0;
+  } else {
+    kill_one_actor(on, any_of<std::string>({"", "instance", "operation", "moves", "pool"}));
+  }
   wait_for(4s);
 }
 
@@ -83,6 +92,7 @@ std::set<host*> affected_hosts;
 
 void crash_at_point(const std::string& point) {
   auto& on = current_host();
+  if (on.points_until_kill > 0 && --on.points_until_kill == 0) kill_one_actor(on, "operation");
   bool is_armed = point == armed_point && affected_hosts.insert(&on).second;
   if (!is_armed && (on.points_until_crash == 0 || --on.points_until_crash > 0)) return;
   note("the daemon is at the point " + point);

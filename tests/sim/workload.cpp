@@ -1,5 +1,6 @@
 #include "tests/sim/workload.hpp"
 
+#include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
 #include "runtime/base/text.hpp"
 
