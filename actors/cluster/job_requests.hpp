@@ -17,7 +17,7 @@ struct job_request {
 };
 
 /// The last step of a server that has entered a cluster.
-inline const job_step catch_up_step{"catch-up", "Get the cluster's records, pools and networks"};
+inline const job_step catch_up_step{"catch-up", "Get the cluster's database, pools and networks"};
 outcome<void> catch_up_with_cluster(job_context& job);
 
 outcome<job_request> plan_job(services& with, caf::event_based_actor* self, const move_to_member& request);
