@@ -214,7 +214,7 @@ constexpr route own_routes[] = {
     {"PUT", "/1.0/cluster/certificate", access::admin, put_cluster_certificate, false, starts::other},
     {"POST", "/1.0/cluster/placement", access::project, post_placement, false, starts::other},
     {"GET", "/1.0/cluster/rebalance", access::admin, get_rebalance},
-    {"POST", "/1.0/cluster/rebalance", access::admin, post_rebalance, false, starts::job_without_plan},
+    {"POST", "/1.0/cluster/rebalance", access::admin, post_rebalance},
     {"GET", "/1.0/cluster/health", access::admin, get_cluster_health},
     {"POST", "/1.0/cluster/addresses", access::admin, post_cluster_addresses, false, starts::other},
     {"GET", "/1.0/cluster/backup", access::admin, get_cluster_backup},

@@ -453,6 +453,10 @@ class Api(Routes):
         """Plan and make these moves."""
         return cast("Started", await self._send("POST", "/1.0/cluster/rebalance", body, {}, {"Idempotency-Key": idempotency_key}))
 
+    async def plan_post_cluster_rebalance(self, body: m.RebalancePost | None = None, *, idempotency_key: str | None = None) -> m.OperationPlan:
+        """Plan and make these moves."""
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/cluster/rebalance", body, {"plan": True, }, {"Idempotency-Key": idempotency_key}))
+
     async def post_cluster_restore(self, body: bytes | None = None, *, dry_run: bool | None = None) -> Started:
         """Restore a cluster backup."""
         return cast("Started", await self._send("POST", "/1.0/cluster/restore", body, {"dry-run": dry_run}, {}))

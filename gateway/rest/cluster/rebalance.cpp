@@ -32,6 +32,7 @@ void get_rebalance(const rest_request& from) {
 }
 
 void post_rebalance(const rest_request& from) {
+  if (from.head->plan) return reply_error(from, {fault::unsupported, "This request cannot be planned"});
   auto body = body_of<schema::RebalancePost>(from);
   body ? ask_async(from, role::moves, envelope{*body, from.head}) : reply_error(from, body.error());
 }
