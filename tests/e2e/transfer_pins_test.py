@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import fcntl
 import os
 import pathlib
 import signal
@@ -228,19 +229,42 @@ class Pins(Pulls, Pair):
                 self.assertEqual(moving.returncode, 0, said)
             self.assertEqual(len(self.read(target, "root/log", daemon)), count * 50_000, to)
 
+    def copy_while_a_file_vanishes(self, name, *options):
+        """A lease stops the sender when it opens the first of two files. It has listed the other one, which the guest then deletes."""
+        self.far.exec(name, "sh", "-c", "for f in a b; do head -c 99 /dev/urandom >>/root/$f; done")
+        volume = self.far.dir / "storage-pools/default/containers" / name
+        with contextlib.ExitStack() as held:
+            files = {path.name: held.enter_context(open(path)) for path in volume.glob("rootfs/root/[ab]")}
+            for file in files.values():
+                fcntl.fcntl(file, fcntl.F_SETSIG, signal.SIGURG)  # which is ignored, unlike SIGIO
+                fcntl.fcntl(file, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+            copying = self.client.popen("copy", f"far:{name}", f"near:{name}", "--stateless", *options)
+            opened, = eventually(lambda: [key for key, file in files.items() if fcntl.fcntl(file, fcntl.F_GETLEASE) != fcntl.F_WRLCK], "the sender")
+            self.far.exec(name, "rm", "/root/b" if opened == "a" else "/root/a")
+        said = copying.communicate()[0]
+        return copying.returncode, said, opened
+
     def test_files_of_a_running_container_may_vanish_only_if_that_is_allowed(self):
-        self.far.add_busybox()
-        churn = "cd /root; mkdir d; (i=0; while :; do i=$((i + 1)); echo x >d/$i; rm -f d/$((i - 5)); done) >/dev/null 2>&1 &"
-        for source, target, daemon in (("far", "near", self.far), ("near", "far", self.near)):
-            name = self.name(f"busy-{source}")
-            daemon.lxc("launch", "busybox", name)
-            daemon.exec(name, "sh", "-c", churn)
-            copy = lambda *options: self.lxc("copy", f"{source}:{name}", f"{target}:{name}", "--stateless", "--refresh", *options, check=False)
-            if daemon.driver == "dir":  # btrfs sends a snapshot
-                self.assertIn("--allow-inconsistent", eventually(lambda: copy().stderr, "a copy that misses a file"))
-            done = copy(*(["--allow-inconsistent"] if daemon.driver == "dir" else []))
-            self.assertEqual(done.returncode, 0, done.stderr)
-            daemon.delete(name)
+        name = self.name("busy")
+        self.near.lxc("init", "busybox", name)
+        self.lxc("move", f"near:{name}", f"far:{name}")  # not an overlay: the sender's mount of that could still open a deleted file
+        self.far.turn("start", name)
+        code, said, _ = self.copy_while_a_file_vanishes(name)
+        self.assertEqual((code, "--allow-inconsistent" in said), (1, True), said)
+        eventually(lambda: "running" not in self.near.get("/1.0/operations"), "the target's rollback")
+        code, said, kept = self.copy_while_a_file_vanishes(name, "--allow-inconsistent")
+        self.assertEqual(code, 0, said)
+        with root_of(self.near, name) as root:
+            self.assertEqual([path.name for path in root.glob("root/[ab]")], [kept])
+        self.far.delete(name)
+
+    def test_a_running_container_is_sent_from_a_snapshot_if_its_pool_has_them(self):
+        name = self.name("churning")
+        self.near.lxc("launch", "busybox", name)
+        self.near.exec(name, "sh", "-c", "cd /root; mkdir d; (i=0; while :; do i=$((i + 1)); echo x >d/$i; rm -f d/$((i - 5)); done) >/dev/null 2>&1 &")
+        self.lxc("copy", f"near:{name}", f"far:{name}", "--stateless", "--refresh", *(["--allow-inconsistent"] if self.near.driver == "dir" else []))
+        self.assertEqual(self.far.status(name), "Stopped")
+        self.near.delete(name)
 
     def test_content_and_attributes_arrive_whatever_size_and_time_say(self):
         name = self.small("same", self.far, snapshots=())
