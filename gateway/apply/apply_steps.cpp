@@ -1,7 +1,6 @@
 #include "gateway/apply/apply_steps.hpp"
 
 #include "actors/messaging/cluster_view.hpp"
-#include "actors/messaging/member_calls.hpp"
 #include "actors/messaging/readiness.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/members.hpp"
@@ -12,7 +11,6 @@
 #include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
-#include "runtime/awaited.hpp"
 
 namespace troupe {
 
@@ -212,25 +210,35 @@ private:
     return {};
   }
 
-  // The events of the other members tell what has happened while this one was away. A member's answer about an
-  // operation is passed on when its events are here.
+  // The events of the other members show what has happened while this one was away.
   outcome<void> catch_up_with_events() const {
     auto& with = session_.with;
     if (!is_recovered_ || !is_clustered(with.db.read())) return {};
-    auto now = with.cluster->now();
-    if (!now.current || now.leader == 0) return fail(fault::unavailable, "The cluster has no leader");
-    std::vector<awaited<outcome<std::string>>> answers;
-    for (auto& one : all_members(with.db.read()))
-      if (one.online && one.id != now.self)
-        call_member_by_rest(with, one.id, {"GET", "/1.0/operations/" + session_.head.parent}, answers.emplace_back());
-    for (auto& one : answers) static_cast<void>(one.get());
-    return {};
+    if (auto now = with.cluster->now(); !now.current || now.leader == 0)
+      return fail(fault::unavailable, "The cluster has no leader");
+    auto members = all_members(with.db.read());
+    std::erase_if(members, [](auto& one) { return !one.online || one.state == member_state::JOINING; });
+    return await_events_of(with, members);
+  }
+
+  /// A use is an event of the resource's member. False: it has left the member `creator`, whose events may be missing.
+  outcome<bool> has_all_uses(const resource_ref& of, member_id creator) const {
+    auto& with = session_.with;
+    if (creator == 0 || !is_clustered(with.db.read())) return true;
+    auto live = TRY(session_.with_all_permissions().find(of));
+    if (!live) return true;
+    auto first = find_member(with.db.read(), creator);
+    if (!first) return false;
+    auto current = member_named(with.db.read(), live->metadata.value("location", "")).value_or(*first);
+    if (current.id != creator && !first->online) return false;
+    TRY(await_events_of(with, current.id == creator ? std::vector{current} : std::vector{*first, current}));
+    return true;
   }
 
   bool is_late() const {
     auto own = load<schema::Operation>(session_.with.db.read(), table::operations, session_.head.parent);
     auto age = own ? now_ns() - own->read([](auto op) { return op.getCreatedAt(); }) : 0;
-    return is_recovered_ && std::chrono::nanoseconds{age} > rollback_age_max;
+    return is_recovered_ && std::chrono::nanoseconds{std::abs(age)} > rollback_age_max; // the clock may be set
   }
 
   /// Why the change has to stay; "" if it need not. `event`: the last one before others could see the change.
@@ -259,6 +267,9 @@ private:
     auto session = session_.with_all_permissions();
     const auto& change = journal_->changes.front();
     uint64_t number = event ? event->read([](auto e) { return e.getSeq(); }) : 0;
+    if (event && change.action == "create" && change.of.has_data() && !is_late() &&
+        !TRY(has_all_uses(change.of, event->read([](auto e) { return e.getOrigin(); }))))
+      return leave_in_place(change.of, "It was not deleted, because it may have been used on a member that is lost");
     if (auto why = reason_to_keep(change, std::max(number, journal_->since)); !why.empty())
       return leave_in_place(change.of, why);
     if (change.action == "update") return take_back_update(session, change, number);

@@ -1,10 +1,15 @@
 #include "gateway/apply/resource_trail.hpp"
 
+#include "actors/messaging/readiness.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/project_homes.hpp"
+#include "gateway/cluster/cluster_door.hpp"
 #include "gateway/views/event_scope.hpp"
 #include "messages/config_key.hpp"
 #include "messages/resource_kinds.hpp"
+#include "messages/try.hpp"
+#include "persist/origins.hpp"
+#include "runtime/awaited.hpp"
 
 namespace troupe {
 namespace {
@@ -116,6 +121,20 @@ resource_ref subject_of_event(schema::Event::Reader event) {
 bool is_resource_type(const std::string& type) {
   return resource_ref{type}.has_data() || find_resource_kind(type) != nullptr ||
          has_word("certificate identity image_alias cluster_group cluster_member", type);
+}
+
+outcome<void> await_events_of(const services& with, std::vector<member_facts> members) {
+  constexpr std::chrono::seconds relay_patience{10};
+  std::erase_if(members, [self = own_member(with.db.read())](auto& one) { return one.id == self; });
+  std::vector<awaited<outcome<uint64_t>>> counts;
+  for (auto& one : members) cluster_door::of(with)->count_events(one.id, counts.emplace_back());
+  for (size_t i = 0; i < members.size(); ++i) {
+    auto last = TRY(counts[i].get());
+    auto have_arrived = [&] { return counted_events(with.db.read(), members[i].id) >= last; };
+    if (!with.ready->commits.wait_until(have_arrived, relay_patience))
+      return fail(fault::unavailable, "The events of cluster member \"" + members[i].name + "\" have not arrived");
+  }
+  return {};
 }
 
 bool is_same_since(const store& db, const resource_ref& of, uint64_t event) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/records/members.hpp"
 #include "gateway/apply/change_set.hpp"
 
 namespace troupe {
@@ -11,6 +12,10 @@ resource_ref subject_of_event(schema::Event::Reader event);
 
 /// False for what has events like a resource, but under the URL of another one: a file, a log, a join token.
 bool is_resource_type(const std::string& type);
+
+/// Waits until this member's log has all events that those members have by now. fault::unavailable if one of them does
+/// not answer, or its events do not arrive.
+outcome<void> await_events_of(const services& with, std::vector<member_facts> members);
 
 /// Whether `of` names the same resource as right after the event with that number. A rename or deletion that was
 /// reverted does not count. For a collection, this is about the resources that contain it.

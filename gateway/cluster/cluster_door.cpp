@@ -211,6 +211,12 @@ void cluster_door::download(member_id whom, std::string target, std::function<vo
       [then](const error& why) { then(tl::unexpected{why}); });
 }
 
+void cluster_door::count_events(member_id whom, const std::function<void(outcome<uint64_t>)>& then) {
+  ask(
+      whom, nullptr, {"GET", "/"}, [then](auto&, auto&) { return into_event_count(then); },
+      [then](const error& why) { then(tl::unexpected{why}); });
+}
+
 void cluster_door::forward(member_id whom, http_request& request, const std::shared_ptr<const header>& head,
                            const responder& answer) {
   ask(

@@ -27,6 +27,8 @@ public:
 
   /// To a server that is not a member of this cluster.
   void call_by_rest(member_way way, member_rest_request what, std::function<void(outcome<std::string>)> then);
+  /// Asks that member for the number of its last own event.
+  void count_events(member_id whom, const std::function<void(outcome<uint64_t>)>& then);
   /// Passes a client's request on, and the answer back.
   void forward(member_id whom, http_request& request, const std::shared_ptr<const header>& head,
                const responder& answer);

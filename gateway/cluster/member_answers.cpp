@@ -157,6 +157,18 @@ private:
   std::shared_ptr<body_pipe> pipe_;
 };
 
+struct event_count_answer final : member_answer {
+  std::function<void(outcome<uint64_t>)> then;
+  outcome<uint64_t> count = fail(fault::unavailable, "The member did not report its events");
+
+  void on_head(answer_head head, http_exchange&) override {
+    if (!find_header(head.headers, events_header).empty()) count = number_in(head.headers, events_header);
+  }
+  void on_body(std::string_view) override {}
+  void on_done() override { then(count); }
+  void on_failed(const error& why) override { then(tl::unexpected{why}); }
+};
+
 struct socket_answer final : member_answer {
   unique_fd socket;
 
@@ -187,6 +199,12 @@ std::shared_ptr<member_answer> into_file(member_client& client, std::function<vo
 
 std::shared_ptr<member_answer> into_responder(answer_wait wait, responder to) {
   return std::make_shared<relayed_answer>(wait, std::move(to));
+}
+
+std::shared_ptr<member_answer> into_event_count(std::function<void(outcome<uint64_t>)> then) {
+  auto made = std::make_shared<event_count_answer>();
+  made->then = std::move(then);
+  return made;
 }
 
 std::shared_ptr<member_answer> into_socket(unique_fd socket) {

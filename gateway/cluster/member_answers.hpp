@@ -21,6 +21,8 @@ std::shared_ptr<member_answer> into_metadata(answer_wait wait, std::function<voi
 std::shared_ptr<member_answer> into_file(member_client& client, std::function<void(outcome<unique_fd>)> then);
 /// To the client that has asked, as it comes: also streams and upgraded connections.
 std::shared_ptr<member_answer> into_responder(answer_wait wait, responder to);
+/// The number of the member's last own event.
+std::shared_ptr<member_answer> into_event_count(std::function<void(outcome<uint64_t>)> then);
 /// An upgraded connection is joined to that socket, which is closed if there is none.
 std::shared_ptr<member_answer> into_socket(unique_fd socket);
 
