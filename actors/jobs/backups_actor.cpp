@@ -116,6 +116,7 @@ outcome<void> run_and_record(job_agenda& me, job_run& run, const scheduled_actio
   auto event = lifecycle_event(*run.head_in(""), prefix, run.job.name, prefix + (done ? "-succeeded" : "-failed"),
                                run.job.url(), context);
   if (auto told = run.context.commit({{}, {}, {event}}); recorded) recorded = told;
+  if (!done && run.context.is_cancelled() && done.error().code == fault::cancelled) return done;
   done ? resolve_warning(run.with, action.failure, "", run.job.url())
        : raise_warning(run.with, action.failure, "", run.job.url(), done.error().message);
   return done ? recorded : done;

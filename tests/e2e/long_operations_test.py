@@ -7,7 +7,7 @@ import socket
 import tarfile
 import unittest
 
-from jobs_e2e import BackupJob
+from jobs_e2e import BackupJob, open_warnings
 from troupe_e2e import DaemonTest, eventually
 
 VOLUMES = "/1.0/storage-pools/default/volumes/custom"
@@ -79,6 +79,7 @@ class LongOperations(DaemonTest):
         self.assertEqual((ended["state"], ended["failure"]), ("cancelled", {"code": "cancelled", "retryable": False}))
         self.assertEqual([self.daemon.get(child)["status"] for child in ended["children"]], ["Success", "Cancelled"])
         self.assertEqual([one["name"] for one in job.backups()], ["a"])
+        self.assertNotIn("Backup failed", open_warnings(self.daemon))
 
     def test_stalled_exports_hold_up_no_other_work(self):
         self.add_volume("large", 16 << 20)
