@@ -10,9 +10,19 @@ namespace {
 using live_state = schema::Operation::State;
 using live_ptr = running_operation::operation_ptr;
 
+// A restart has interrupted such a step, and the resumed job has not repeated it.
+operation_record without_running_steps(const operation_record& record, bool has_succeeded) {
+  return changed(record, [&](schema::Operation::Builder op) {
+    for (auto step : op.getSteps())
+      if (step.getState() == schema::Step::State::RUNNING)
+        step.setState(has_succeeded ? schema::Step::State::DONE : schema::Step::State::FAILED);
+  });
+}
+
 void finish_live_operation(const live_ptr& op, const finish_live& last) {
   if (op->now == running_operation::phase::ending) return;
   op->record = with_metadata(op->record, to_map(last->getMetadata()));
+  if (find_job_kind(op->record)) op->record = without_running_steps(op->record, last->getSucceeded());
   bool is_cancelled = op->cancel_asked && last.why().code == fault::cancelled;
   auto how = last->getSucceeded() ? live_state::SUCCEEDED : is_cancelled ? live_state::CANCELLED : live_state::FAILED;
   running_operation::end(op, how, {}, last.why());
@@ -26,7 +36,9 @@ void take_job_steps(const live_ptr& op, const job_steps& now) {
 // The job ends the operation, because it may have succeeded by now.
 void ask_job_to_stop(const live_ptr& op, const reply_promise<void>& promise) {
   op->record = with_cancel(op->record, schema::CancelEffect::NO, true);
-  batch change{{}, {put(table::operations, id_of(op->record), op->record)}, {operation_event(op->record)}};
+  batch change{{{table::journal, id_of(op->record), std::string{journal_running}}},
+               {put(table::operations, id_of(op->record), op->record)},
+               {operation_event(op->record)}};
   commit(op->self, op->with, change, [promise](const outcome<void>& done) { answer(promise, done); });
   send(op->self, op->with.find(find_job_kind(op->record)->runner), step_interrupt{id_of(op->record), {}});
 }

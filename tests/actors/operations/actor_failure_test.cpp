@@ -39,6 +39,21 @@ TEST_CASE("A commit that reaches the store behind the recovery's mark is refused
   CHECK(s.rows(table::journal).empty());
 }
 
+TEST_CASE("Progress from before a failure does not overwrite the result of the recovery") {
+  stage s;
+  s.hanging = "do volume.clone";
+  auto accepted = s.begin(s.make({"volume.clone"}));
+  REQUIRE(accepted);
+  s.store_held = true;
+  s.d.advance(std::chrono::seconds{1});
+  REQUIRE(s.proposals.size() == 1);
+  s.crash();
+  while (s.proposals.size() > 1) s.let_one_proposal_go(false);
+  REQUIRE(s.rows(table::journal).empty());
+  s.let_the_store_go();
+  CHECK(s.end_of(*accepted) == state::ROLLED_BACK);
+}
+
 TEST_CASE("A rollback whose mark reaches the store before the recovery's is completed") {
   stage s;
   s.hanging = "do pool.create";
