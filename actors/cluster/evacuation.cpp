@@ -3,6 +3,7 @@
 #include "actors/cluster/instance_move.hpp"
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/move_plans.hpp"
+#include "actors/instances/host_power.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/location.hpp"
 #include "messages/try.hpp"
@@ -80,10 +81,10 @@ outcome<void> reach_state(job_context& job, member_state to, void (*more)(batch&
 
 // An instance that a first attempt has stopped still counts as running.
 void note_evacuees(batch& into, const snapshot& records) {
-  each_own_instance(records, "", [&](const std::string& key, schema::InstanceSpec::Reader) {
+  each_own_instance(records, "", [&](const std::string& key, schema::InstanceSpec::Reader spec) {
     auto note = evacuation_note(*own_instance(records, key));
-    if (!records.get(table::meta, note))
-      into.writes.push_back({table::meta, note, is_running_here(records, key) ? "true" : "false"});
+    bool should_run = is_running_here(records, key) || awaits_automatic_start(records, spec);
+    if (!records.get(table::meta, note)) into.writes.push_back({table::meta, note, should_run ? "true" : "false"});
   });
 }
 

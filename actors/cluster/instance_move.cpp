@@ -239,10 +239,12 @@ outcome<void> stop_for_move(job_context& job, const std::string& key) {
 }
 
 outcome<void> start_after_move(job_context& job, const std::string& key) {
+  auto spec = load<schema::InstanceSpec>(job.records(), table::instances, key);
   for (unsigned tries = 1;; ++tries, pause_for(move_retry_pause)) {
-    auto spec = load<schema::InstanceSpec>(job.records(), table::instances, key);
+    if (spec) spec = instance_with_id(job.records(), spec->read([](auto s) { return s.getId(); }), key);
     if (!spec) return fail(fault::not_found, "Instance not found");
     auto done = start_once(job, *spec);
+    if (!done && done.error().code == fault::wrong_state) done = start_once(job, *spec); // it may have been stopping
     if (done) return done;
     auto member = find_member(job.records(), owner_in(*spec));
     if (!member || !member->online) return fail(fault::unavailable, done.error().message);
