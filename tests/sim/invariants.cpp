@@ -157,18 +157,25 @@ void check_former_member(const host& former) {
     require(one.name == fence_process || is_own(one.name), one.name + " runs on " + former.name + ", which has left");
 }
 
-// A start that fails is reported and not repeated, and an evacuation stops what it cannot move.
-void check_kept_instances_run(const request_log& requests) {
-  auto& faults = faults_so_far().kinds;
-  if (faults.contains("failing drivers") || faults.contains("full disk")) return;
+/// Empty: there is none. An evacuation stops what it cannot move.
+std::string stopped_kept_instance() {
   auto records = records_of(*hosts().front());
   for (auto& key : keys_of(records, table::instances, in_project("default", kept_prefix))) {
     auto member = find_member(records, member_at(location_in(table::instances, *records.get(table::instances, key))));
-    auto was_told = [&](auto& one) { return one.answer.find("did not start") != std::string::npos; };
-    require(host_named(member->name).find_process(key.substr(key.find('/') + 1)) != 0 ||
-                member->state != member_state::ACTIVE || std::ranges::any_of(requests, was_told),
-            "The instance " + key + " does not run, although nobody has stopped it");
+    bool runs = host_named(member->name).find_process(key.substr(key.find('/') + 1)) != 0;
+    if (!runs && member->state == member_state::ACTIVE) return key;
   }
+  return {};
+}
+
+// A start that fails is reported and not repeated. An autostart pauses between its attempts.
+void check_kept_instances_run(const request_log& requests) {
+  auto& faults = faults_so_far().kinds;
+  auto was_told = [](auto& one) { return one.answer.find("did not start") != std::string::npos; };
+  if (faults.contains("failing drivers") || faults.contains("full disk") || std::ranges::any_of(requests, was_told))
+    return;
+  bool all_run = wait_until([] { return stopped_kept_instance().empty(); }, 15s);
+  require(all_run, "The instance " + stopped_kept_instance() + " does not run, although nobody has stopped it");
 }
 
 } // namespace

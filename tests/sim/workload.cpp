@@ -46,6 +46,7 @@ void check_repeat(const request_record& one, const std::string& operation) {
   if (!records_of(other).get(table::operations, operation)) return;
   auto reply = call(other, one.request);
   bool is_same = reply.status == 202 && reply.metadata.at("id") == operation;
+  if (reply.status == 403) wait_until([&] { return is_outside(other); }, 1min); // it has not heard of its removal yet
   require(is_same || may_have_taken_effect(reply) || is_outside(other),
           "The repeat of " + one.user() + " on " + other.name + " gets " + reply.error + dump_json(reply.metadata));
 }
