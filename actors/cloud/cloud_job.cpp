@@ -64,17 +64,20 @@ void cloud_job::show(const std::string& detail) const {
   if (std::exchange(shown_, text) != text) context.show("cloud_progress", text);
 }
 
-outcome<void> cloud_job::shown(outcome<void> attempt) const {
-  if (may_pass(attempt)) show(attempt.error().message);
-  return attempt;
+outcome<void> cloud_job::try_once(const std::function<outcome<void>()>& attempt) const {
+  // An undo erases its own record together with the cloud.
+  if (records().get(table::cloud, spec_key)) TRY(check_is_current_job(records(), record.operation));
+  auto done = attempt();
+  if (may_pass(done)) show(done.error().message);
+  return done;
 }
 
 outcome<void> cloud_job::await(seconds patience, const std::function<outcome<void>(const snapshot&)>& check) const {
-  return context.until(patience, [&] { return shown(check(records())); });
+  return context.until(patience, [&] { return try_once([&] { return check(records()); }); });
 }
 
 outcome<void> cloud_job::retry(seconds patience, const std::function<outcome<void>()>& attempt) const {
-  return context.retry(patience, [&] { return shown(attempt()); });
+  return context.retry(patience, [&] { return try_once(attempt); });
 }
 
 outcome<void> cloud_job::await_members(const std::vector<member_id>& members) const {
@@ -115,8 +118,7 @@ outcome<void> cloud_job::catch_up(const std::vector<member_id>& members, const s
 
 outcome<void> cloud_job::run() {
   auto note_progress = [&](const snapshot& now) -> outcome<batch> {
-    if (auto stored = find_job(now); !stored || stored->operation != record.operation)
-      return fail(fault::cancelled, "Another member has taken the change over");
+    TRY(check_is_current_job(now, record.operation));
     return batch{{unchanged(now, table::cloud, job_key)}, {put_record(record)}};
   };
   auto steps = steps_of(records(), spec(), record);

@@ -60,8 +60,8 @@ public:
 
 private:
   outcome<member_reply> send(member_id whom, member_request request) const;
-  /// Shows why the step waits.
-  outcome<void> shown(outcome<void> attempt) const;
+  /// Shows why the step waits. A job that was replaced makes no further attempt.
+  outcome<void> try_once(const std::function<outcome<void>()>& attempt) const;
   void show(const std::string& detail) const;
 
   std::string title_; // of the step that runs

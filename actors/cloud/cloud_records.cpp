@@ -132,6 +132,11 @@ assignment* cloud_edit::find(member_id id) {
   return at == members.end() ? nullptr : &*at;
 }
 
+outcome<void> check_is_current_job(const snapshot& records, const std::string& operation) {
+  if (auto stored = find_job(records); stored && stored->operation == operation) return {};
+  return fail(fault::precondition, "Another member has changed the cloud while this one was offline");
+}
+
 outcome<void> edit_cloud(const services& with, const header& head, const std::function<void(cloud_edit&)>& edit) {
   return commit_planned_and_wait(with, [&](const snapshot& records) -> outcome<batch> {
     auto spec = find_spec(records);
@@ -140,6 +145,10 @@ outcome<void> edit_cloud(const services& with, const header& head, const std::fu
     cloud_edit after{records, *spec, before};
     edit(after);
     batch out{{unchanged(records, table::cloud, spec_key)}};
+    if (!head.parent.empty()) {
+      TRY(check_is_current_job(records, head.parent));
+      out.conditions.push_back(unchanged(records, table::cloud, job_key));
+    }
     if (nlohmann::json(after.spec) != nlohmann::json(*spec)) out.writes.push_back(put_record(after.spec));
     for (auto& one : before) {
       out.conditions.push_back(unchanged(records, table::cloud, assignment_key(one.id)));

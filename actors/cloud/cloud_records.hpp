@@ -67,7 +67,10 @@ struct cloud_edit {
   /// Null: it has no assignment.
   assignment* find(member_id id);
 };
-/// Commits the difference. A changed assignment gets a new revision. fault::not_found: there is no cloud. Blocks.
+/// Fails if another member has replaced that job, as it may while the job's member is offline.
+outcome<void> check_is_current_job(const snapshot& records, const std::string& operation);
+/// Commits the difference. A changed assignment gets a new revision. `head.parent`, if set, must be the current job.
+/// fault::not_found: there is no cloud. Blocks.
 outcome<void> edit_cloud(const services& with, const header& head, const std::function<void(cloud_edit&)>& edit);
 
 } // namespace troupe::cloud

@@ -3,6 +3,7 @@
 #include "runtime/log.hpp"
 #include "tests/sim/faults.hpp"
 #include "tests/sim/invariants.hpp"
+#include "tests/sim/scripted_cases.hpp"
 #include "tests/sim/setup.hpp"
 
 #include <cstring>
@@ -61,6 +62,13 @@ struct log_to_trace final : spdlog::sinks::base_sink<std::mutex> {
   void flush_() override {}
 };
 
+void follow_script() {
+  chosen_scenario() = {.has_cloud = true};
+  form_cluster();
+  run_scripted_cases();
+  std::printf("passed: %016lx script\n", hash_of_run());
+}
+
 void simulate(uint64_t seed) {
   form_cluster();
   auto end = now() + 25s;
@@ -91,6 +99,6 @@ int main(int argc, char** argv) {
   log().set_level(spdlog::level::info);
   begin_world(*seed, traces);
   seed_openssl();
-  run_world([&] { simulate(*seed); });
+  run_world([&] { *seed == 0 ? follow_script() : simulate(*seed); });
   _exit(0);
 }

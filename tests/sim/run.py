@@ -51,7 +51,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev sim", description=__doc__)
     parser.add_argument("--program", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
     parser.add_argument("--jobs", type=int, default=1)
-    parser.add_argument("seeds", type=seeds_in, nargs="?", default=range(1, 201))
+    parser.add_argument("seeds", type=seeds_in, nargs="?", default=range(201))
     options = parser.parse_args()
     failed = []
     succeeded: collections.Counter[str] = collections.Counter()

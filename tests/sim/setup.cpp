@@ -55,8 +55,8 @@ scenario choose_scenario() {
 
 } // namespace
 
-const scenario& chosen_scenario() {
-  static const auto chosen = choose_scenario();
+scenario& chosen_scenario() {
+  static auto chosen = choose_scenario();
   return chosen;
 }
 

@@ -14,7 +14,8 @@ struct scenario {
   fourth_host fourth = fourth_host::none;
   bool has_cloud = false, has_backups = false;
 };
-const scenario& chosen_scenario();
+/// At random. It can be replaced until `form_cluster`.
+scenario& chosen_scenario();
 
 /// Starts the hosts, and makes them a cluster with those two pools and automatic failover. Needs a fiber.
 void form_cluster();

@@ -1,0 +1,48 @@
+#include "tests/sim/scripted_cases.hpp"
+
+#include "runtime/base/io.hpp"
+#include "tests/sim/ceph.hpp"
+#include "tests/sim/network.hpp"
+#include "tests/sim/setup.hpp"
+
+namespace troupe::sim {
+namespace {
+
+host& host_number(size_t number) { return *hosts().at(number - 1); }
+
+void await_online(const host& whom, bool is_online) {
+  auto has_state = [&] { return member_named(records_of(host_number(1)), whom.name)->online == is_online; };
+  require(wait_until(has_state, 1min), whom.name + (is_online ? " stays offline" : " stays online"));
+}
+
+std::string begin_operation(host& at, const rest_call& request) {
+  auto reply = call(at, request);
+  require(reply.status == 202, request.target + " is refused: " + reply.error);
+  return reply.metadata.at("id");
+}
+
+void replaced_removal_erases_no_disk() {
+  auto &owner = host_number(1), &runner = host_number(3);
+  auto disk = disks_of(owner).back();
+  auto change = [&](const char* action) -> rest_call {
+    json disks = json::array({{{"path", disk}}});
+    return {"POST", "/1.0/cloud", {{"action", action}, {"member", owner.name}, {"disks", disks}}};
+  };
+  if (!has_osd(disk)) must_call(owner, change("add-disks"));
+  auto label = read_whole_file(disk).value();
+  auto removal = begin_operation(runner, change("remove-disks"));
+  wait_for(3s);
+  runner.running->paused_until = now() + 40s;
+  await_online(runner, false);
+  must_call(owner, change("add-disks"));
+  auto ended = await_end(runner, removal);
+  require(ended.value("/failure/code"_json_pointer, "") == "precondition", "The replaced removal has gone on");
+  require(read_whole_file(disk) == label, "Lost data: " + disk + " was erased");
+  await_online(runner, true);
+}
+
+} // namespace
+
+void run_scripted_cases() { replaced_removal_erases_no_disk(); }
+
+} // namespace troupe::sim
