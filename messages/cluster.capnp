@@ -168,6 +168,7 @@ struct ClusterHealth {
     measured    @4 :Bool;                 # the next two are known: the leader has answered, and hears from this member
     lag         @5 :UInt64;               # log entries that the leader has applied and this member has not
     clockSkewMs @6 :Int64;                # its clock minus the leader's
+    joining     @7 :Bool;                 # it was admitted, but has not completed its join
   }
   struct Problem { type @0 :Text; member @1 :Text; message @2 :Text; }
 }

@@ -99,6 +99,7 @@ void fill_member_health(schema::ClusterHealth::Member::Builder into, const membe
   into.setName(one.facts.name);
   into.setAddress(one.facts.address);
   into.setOnline(one.facts.online);
+  into.setJoining(one.facts.state == member_state::JOINING);
   into.setVoter(one.votes);
   into.setMeasured(one.progress.has_value());
   into.setLag(one.lag);

@@ -263,8 +263,11 @@ outcome<void> resume_job(job_context& job) {
     return std::tuple{text(op.getKind()), text(op.getEntity()), try_parse_json(view(op.getMetadata()))};
   });
   bool is_member = is_clustered(job.records());
-  if (kind == "cluster.found" || kind == "cluster.join") // the token came with the request
-    return is_member ? catch_up_with_cluster(job) : job_interrupted();
+  if (kind == "cluster.found" || kind == "cluster.join") {
+    if (!is_member) return job_interrupted(); // the token came with the request
+    for (auto& done : {listen_step, enter_step}) job.skip(done);
+    return catch_up_with_cluster(job);
+  }
   if (!is_member) return fail(fault::cancelled, "The server has left its cluster");
   if (kind == "volume.copy") return check_copy_created(job);
   if (kind == "cluster.restore-backup") return job_interrupted(); // the backup came with the request

@@ -16,8 +16,9 @@ struct job_request {
   job_body run;
 };
 
-/// The last step of a server that has entered a cluster.
-inline const job_step catch_up_step{"catch-up", "Get the cluster's database, pools and networks"};
+/// The steps of a server that founds or joins a cluster.
+inline const job_step listen_step{"listen", "Listen on the member's address"}, enter_step{"enter", "Enter the cluster"},
+    catch_up_step{"catch-up", "Get the cluster's database, pools and networks"};
 outcome<void> catch_up_with_cluster(job_context& job);
 
 outcome<job_request> plan_job(services& with, caf::event_based_actor* self, const move_to_member& request);

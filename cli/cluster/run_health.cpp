@@ -18,10 +18,15 @@ std::string if_measured(const json& member, const char* field, const char* unit)
   return member.value("measured", false) ? dump_json(member.value(field, json{})) + unit : "";
 }
 
+std::string health_state(const json& member) {
+  if (!member.value("online", false)) return "OFFLINE";
+  return member.value("joining", false) ? "JOINING" : "ONLINE";
+}
+
 constexpr column health_columns[] = {
     field_column('n', "NAME", "name"),
     field_column('a', "ADDRESS", "address"),
-    {'s', "STATE", [](const json& one) { return std::string{one.value("online", false) ? "ONLINE" : "OFFLINE"}; }},
+    {'s', "STATE", health_state},
     {'v', "VOTER", [](const json& one) { return std::string{one.value("voter", false) ? "YES" : "NO"}; }},
     {'l', "LAG", [](const json& one) { return if_measured(one, "lag", ""); }},
     {'c', "CLOCK SKEW", [](const json& one) { return if_measured(one, "clock_skew_ms", " ms"); }},

@@ -43,12 +43,14 @@ outcome<void> read_join_token(cluster_entry& into, schema::ClusterPut::Reader pu
   return {};
 }
 
-const job_step listen_step{"listen", "Listen on the member's address"}, enter_step{"enter", "Enter the cluster"};
+config_map listen_keys_for(const snapshot& records, const std::string& address) {
+  config_map out{{"cluster.https_address", address}};
+  if (server_text(records, "core.https_address").empty()) out.emplace("core.https_address", address);
+  return out;
+}
 
-outcome<void> listen_as_member(job_context& job, const std::string& address) {
-  config_map config{{"cluster.https_address", address}};
-  if (server_text(job.records(), "core.https_address").empty()) config.emplace("core.https_address", address);
-  return job.run(role::server, change_server_config{job.head, std::move(config), true}, on_cancel::finish);
+outcome<void> set_listen_keys(job_context& job, config_map keys) {
+  return job.run(role::server, change_server_config{job.head, std::move(keys), true}, on_cancel::finish);
 }
 
 pair_record record_of(const key_pair& pair) {
@@ -85,7 +87,8 @@ outcome<message<schema::JoinAnswer>> ask_to_join(const services& with, const clu
   return got.and_then(parse_json_text).and_then(message_from<schema::JoinAnswer>);
 }
 
-outcome<void> become_member(job_context& job, const cluster_entry& entry) {
+/// A server that the cluster does not admit gets `former_listen_keys` back.
+outcome<void> become_member(job_context& job, const cluster_entry& entry, const config_map& former_listen_keys) {
   auto server =
       TRY(job.blocking([&] { return load_or_make_server_certificate(job.with.dir.path, job.with.server_name); }));
   auto own = TRY(job.blocking(make_member_certificate));
@@ -94,7 +97,11 @@ outcome<void> become_member(job_context& job, const cluster_entry& entry) {
     return request.read([&](auto r) { return founding_batch(records, *head, r, record_of(own), record_of(server)); });
   };
   if (!entry.members.empty()) {
-    auto welcome = TRY(ask_to_join(job.with, entry, server, request));
+    auto welcome = TRY(ask_to_join(job.with, entry, server, request).map_error([&](error why) {
+      if (auto restored = set_listen_keys(job, former_listen_keys); !restored)
+        why.message += "; the server still listens on " + entry.address + ": " + restored.error().message;
+      return why;
+    }));
     plan = [=](const snapshot& records) {
       bool as_witness = entry.request.read([](auto put) { return put.getWitness(); });
       return welcome.read([&](auto w) { return joining_batch(records, w, record_of(own), as_witness); });
@@ -139,8 +146,10 @@ outcome<void> enter_cluster(job_context& job, tls_listeners& listeners, const cl
   std::shared_ptr<void> entering{nullptr, [door](void*) { door->is_entering = false; }};
   auto use_certificates = [&] { return job.blocking([&] { return listeners.apply(), outcome<void>{}; }); };
   job.plan({listen_step, enter_step, catch_up_step});
-  TRY(job.step(listen_step, [&] { return listen_as_member(job, entry.address); }));
-  TRY(job.step(enter_step, [&] { return become_member(job, entry).and_then(use_certificates); }));
+  auto keys = listen_keys_for(job.records(), entry.address), former = keys;
+  for (auto& [key, value] : former) value = server_text(job.records(), key);
+  TRY(job.step(listen_step, [&] { return set_listen_keys(job, keys); }));
+  TRY(job.step(enter_step, [&] { return become_member(job, entry, former).and_then(use_certificates); }));
   auto done = catch_up_with_cluster(job);
   TRY(use_certificates()); // now also the cluster's
   return done;

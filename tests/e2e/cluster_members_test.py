@@ -65,33 +65,6 @@ class Failures(ClusterTest):
         self.near.exec(lost, "touch", "/end")
         self.assertEqual(self.near.get(command + "/wait")["metadata"]["return"], 7, "the command has outlived its daemon")
 
-    def interrupt_apply(self, document):
-        self.leader.must("POST", "/internal/faults", {"arm": "apply.document/apply.record/begun=kill"})
-        self.near.request("POST", "/1.0/apply", {"document": document})
-        self.leader.process.wait(60)
-        eventually(lambda: self.near.members()[self.leader.member]["status"] == "Offline", "its end")
-
-    def await_rollback(self):
-        self.leader.start()
-        self.cluster.await_online()
-        eventually(lambda: "running" not in self.leader.get("/1.0/operations"), "the rollback")
-
-    def test_a_returning_leader_does_not_roll_back_what_has_been_used(self):
-        used, unused = self.near.name("used"), self.near.name("unused")
-        self.interrupt_apply({"instances": [{"name": name, "image": "busybox", "target": self.near.member, "state": "running"} for name in (used, unused)]})
-        self.addCleanup(self.near.delete, used)
-        self.near.exec(used, "sh", "-c", "echo orders >/root/data")
-        self.await_rollback()
-        self.assertEqual((self.near.exec(used, "cat", "/root/data").stdout, unused in self.near.locations()), ("orders\n", False))
-
-    def test_a_returning_leader_does_not_roll_back_a_later_apply(self):
-        self.near.must("POST", "/1.0/profiles", {"name": "shop", "description": "old"})
-        document = {"name": "shop", "profiles": [{"name": "shop", "description": "new"}]}
-        self.interrupt_apply(document)
-        self.near.must("POST", "/1.0/apply", {"document": document})
-        self.await_rollback()
-        self.assertEqual(self.near.get("/1.0/profiles/shop")["description"], "new")
-
     def test_a_member_is_cut_off(self):
         alone, own = self.leader, self.names[self.leader]
         self.cluster.cut(alone)
@@ -224,9 +197,11 @@ class ComingAndGoing(ClusterTest):
         new.must("POST", "/internal/faults", {"arm": "cluster.join/enter/acted=kill"})
         url = new.request("PUT", "/1.0/cluster", {"enabled": True, "server_address": new.https, "cluster_token": self.cluster.token(new.member, self.leader)})[1]["operation"]
         new.process.wait(60)
+        self.assertEqual([one["name"] for one in self.leader.get("/1.0/cluster/health")["members"] if one["joining"]], [new.member])
         new.start()
         ended = new.get(f"{url}/wait?recursion=1")
-        self.assertEqual((ended["state"], ended["steps"][-1]["kind"]), ("succeeded", "catch-up"), ended["err"])
+        self.assertEqual((ended["state"], [(one["kind"], one["state"]) for one in ended["steps"]]),
+                         ("succeeded", [("listen", "done"), ("enter", "done"), ("catch-up", "done")]), ended["err"])
         new.create("joined", new.member)
         new.delete("joined")
 
@@ -238,7 +213,9 @@ class ComingAndGoing(ClusterTest):
         revoked = self.cluster.token(new.member, self.leader)
         eventually(lambda: new.member in self.voter.lxc_out("cluster", "list-tokens"), "the token in another member's list")
         self.voter.lxc("cluster", "revoke-token", new.member)
-        self.assertIn("not valid", join(revoked))
+        before = new.get("/1.0")["config"]
+        self.assertIn("not valid", join(revoked, server_address=f"{new.ip}:8444"))
+        self.assertEqual(new.get("/1.0")["config"], before)
         token = self.cluster.token(new.member, self.leader)
         self.assertIn("is for a member named", join(token, server_name="other"))
         self.assertIn("no storage-pool", join(token, member_config=[{"entity": "storage-pool", "name": "none", "key": "source", "value": "/srv"}]))

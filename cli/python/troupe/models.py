@@ -266,6 +266,7 @@ ClusterHealth = TypedDict("ClusterHealth", {
 ClusterHealthMember = TypedDict("ClusterHealthMember", {
     "address": str,
     "clock_skew_ms": int,
+    "joining": bool,
     "lag": int,
     "measured": bool,
     "name": str,
