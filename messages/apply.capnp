@@ -20,6 +20,8 @@ struct ChangePlan {
   deletionsDigest @3 :Text;      # identifies the resources that this plan deletes
   adopted   @4 :List(Text);      # the URLs of existing resources that the document lists for the first time
   released  @5 :List(Text);      # the URLs that it no longer lists, and that no prune of it deletes
+  restarts  @6 :List(Restart);   # instances that keep running, and get some changes only at their next start
+  struct Restart { project @0 :Text; name @1 :Text; keys @2 :List(Text); }
   struct Resource {
     action    @0 :Text;          # create, update, rename, delete, start, stop, freeze or unfreeze
     type      @1 :Text;          # "instance", "network_acl"

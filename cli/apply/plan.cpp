@@ -17,14 +17,18 @@ using nlohmann::json;
 
 namespace {
 
+std::string name_with_project(const json& one, const std::string& usual_project) {
+  auto project = text_of(one, "project");
+  return text_of(one, "name") + (project.empty() || project == usual_project ? "" : " (project " + project + ')');
+}
+
 void print_planned_resource(const json& one, const std::string& usual_project) {
-  auto action = text_of(one, "action"), type = text_of(one, "type"), project = text_of(one, "project");
+  auto action = text_of(one, "action"), type = text_of(one, "type");
   std::ranges::replace(type, '_', ' ');
   auto line = (action == "create"   ? "+ "
                : action == "delete" ? "- "
                                     : "~ ") +
-              action + ' ' + type + ' ' + text_of(one, "name");
-  if (!project.empty() && project != usual_project) line += " (project " + project + ')';
+              action + ' ' + type + ' ' + name_with_project(one, usual_project);
   if (one.value("loses_data", false)) line += ", with its data";
   std::cout << printable(line) << '\n';
   if (action == "delete") return;
@@ -43,8 +47,10 @@ void print_plan(const json& plan, const std::string& project) {
   const auto& resources = plan["resources"];
   for (auto& one : resources) print_planned_resource(one, project);
   if (resources.empty()) std::cout << "No changes\n";
-  if (auto keys = listed(plan, "at_restart", ", "); !keys.empty())
-    std::cout << "Takes effect at the next start: " << printable(keys) << '\n';
+  for (auto& one : plan.value("restarts", json::array()))
+    std::cout << printable("Takes effect at the next start of " + name_with_project(one, project) + ": " +
+                           listed(one, "keys", ", "))
+              << '\n';
   print_urls(plan, "adopted",
              "Already there, and managed by this document from now on (a later --prune can delete them)");
   print_urls(plan, "unlisted", "No longer in the document, and kept without --prune");

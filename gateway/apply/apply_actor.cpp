@@ -4,6 +4,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "gateway/apply/apply_steps.hpp"
 #include "gateway/apply/document.hpp"
+#include "gateway/apply/needed_restarts.hpp"
 #include "gateway/apply/revert_plan.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
@@ -36,6 +37,7 @@ outcome<change_set_ptr> plan_source(const api_session& session, const change_sou
   auto planned = source.document
                      ? source.document->read([&](auto post) { return plan_document(session, post, validates); })
                      : plan_revert(session, source.event, source.force);
+  if (planned && validates) planned->restarts = needed_restarts(session.with.db.read(), session.head.who, *planned);
   return std::make_shared<const change_set>(TRY(std::move(planned)));
 }
 

@@ -60,6 +60,14 @@ void fill_urls(capnp::List<capnp::Text>::Builder into, const std::vector<resourc
   for (unsigned i = 0; i < into.size(); ++i) into.set(i, from[i].url());
 }
 
+void fill_restarts(capnp::List<schema::ChangePlan::Restart>::Builder into, const std::vector<needed_restart>& from) {
+  for (unsigned i = 0; i < into.size(); ++i) {
+    into[i].setProject(from[i].of.project);
+    into[i].setName(from[i].of.name());
+    fill(into[i].initKeys(count(from[i].keys)), from[i].keys);
+  }
+}
+
 } // namespace
 
 std::string resource_ref::url(std::string_view below) const {
@@ -101,6 +109,9 @@ std::shared_ptr<saga> saga_of(const std::shared_ptr<const change_set>& changes, 
   plan->entity = changes->entity;
   plan->may_cancel = true;
   plan->input = changes;
+  std::set<std::string> late_keys;
+  for (const auto& one : changes->restarts) late_keys.insert(one.keys.begin(), one.keys.end());
+  plan->at_restart.assign(late_keys.begin(), late_keys.end());
   bool deletes = false;
   for (size_t i = 0; i < changes->changes.size(); ++i) {
     const auto& one = changes->changes[i];
@@ -136,6 +147,7 @@ message<schema::ChangePlan> shown_plan(const change_set& changes) {
     fill_urls(out.initUnlisted(count(changes.unlisted)), changes.unlisted);
     fill_urls(out.initAdopted(count(changes.adopted)), changes.adopted);
     fill_urls(out.initReleased(count(changes.released)), changes.released);
+    fill_restarts(out.initRestarts(count(changes.restarts)), changes.restarts);
     out.setDeletionsDigest(changes.deletions_digest());
   });
 }

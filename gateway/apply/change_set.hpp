@@ -39,15 +39,21 @@ struct declared_resource {
   field_values values;
 };
 
+struct needed_restart {
+  resource_ref of;
+  std::vector<std::string> keys;
+};
+
 struct change_set {
   std::string kind, description, entity; // of the saga
   message<schema::Event> event;          // committed if there are changes
   std::vector<planned_change> changes;   // the deletions come last
   std::string document = {};             // PROJECT/NAME
   std::vector<declared_resource> declared = {};
-  std::vector<resource_ref> unlisted = {}; // managed by the document, but no longer in it
-  std::vector<resource_ref> released = {}; // no longer in it, and not its to prune
-  std::vector<resource_ref> adopted = {};  // in it for the first time, but not new
+  std::vector<resource_ref> unlisted = {};   // managed by the document, but no longer in it
+  std::vector<resource_ref> released = {};   // no longer in it, and not its to prune
+  std::vector<resource_ref> adopted = {};    // in it for the first time, but not new
+  std::vector<needed_restart> restarts = {}; // only in a preview
 
   bool includes(std::string_view action, const resource_ref& of) const;
   /// Identifies the resources that it deletes.

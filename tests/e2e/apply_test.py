@@ -101,6 +101,17 @@ class Apply(DaemonTest):
         self.assertEqual(state_of(self.daemon), before)
         self.apply(self.shop)
 
+    def test_a_needed_restart_is_named(self):
+        self.apply(self.shop)
+        own = self.shop.replace("user.mode: 0755", "security.privileged: true")
+        by_profile = lambda text: text.replace("  devices:\n    root:", "  config: {security.privileged: true}\n  devices:\n    root:")
+        for text in (own, by_profile(self.shop)):
+            self.assertIn(f"at the next start of {self.web} (project shop): security.privileged\n", self.apply(text, "diff").stdout)
+        self.assertNotIn("next start", self.apply(own.replace("  image:", "  state: stopped\n  image:"), "diff").stdout)
+        overridden = own.replace("privileged: true", "privileged: false")
+        self.apply(overridden)
+        self.assertNotIn("next start", self.apply(by_profile(overridden), "diff").stdout)
+
     def test_mistakes_are_named(self):
         for text, said in (("instancs: []", "instancs"), ("profiles:\n- name: a\n  colour: red", "colour"), ("", "empty"),
                            ("profiles: [{name: a}, {name: a}]", "twice"), ("instances: [{name: a}]", "image")):

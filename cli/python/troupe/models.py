@@ -116,6 +116,11 @@ ChangePlanResource = TypedDict("ChangePlanResource", {
     "type": str,
     "url": str,
 }, total=False)
+ChangePlanRestart = TypedDict("ChangePlanRestart", {
+    "keys": list[str],
+    "name": str,
+    "project": str,
+}, total=False)
 Cloud = TypedDict("Cloud", {
     "ceph_bytes": int,
     "ceph_health": str,
@@ -1037,6 +1042,7 @@ OperationPlan = TypedDict("OperationPlan", {
     "possible": bool,
     "released": list[str],
     "resources": "list[ChangePlanResource]",
+    "restarts": "list[ChangePlanRestart]",
     "restrictions": "list[OperationPlanRestriction]",
     "steps": "list[Step]",
     "unchanged": int,
