@@ -26,12 +26,26 @@ tl::unexpected<error> document_error(const std::string& where, const std::string
   return fail(fault::invalid, where + ": " + problem);
 }
 
-// People write `limits.cpu: 2`. All values of these schemas are text.
-void turn_into_text(nlohmann::json& value) {
-  if (value.is_structured())
-    for (auto& each : value) turn_into_text(each);
-  else if (value.is_number() || value.is_boolean())
+/// Text for the values of a map, and for the fields that only documents have.
+capnp::Type type_below(capnp::Type type, const nlohmann::json& value, const std::string& field) {
+  if (type.isList() && value.is_array()) return type.asList().getElementType();
+  if (type.isStruct())
+    for (const auto& known : json_detail::plan_of(type.asStruct()))
+      if (known.name == field) return known.field.getType();
+  return capnp::schema::Type::TEXT;
+}
+
+// People write `limits.cpu: 2` and `ttl: "300"`, so the schema decides what is text.
+void convert_to_type(nlohmann::json& value, capnp::Type type) {
+  bool wants_literal = type.which() >= capnp::schema::Type::BOOL && type.which() <= capnp::schema::Type::FLOAT64;
+  auto is_literal = [](const nlohmann::json& it) { return it.is_number() || it.is_boolean(); };
+  if (value.is_structured()) {
+    for (const auto& [field, below] : value.items()) convert_to_type(below, type_below(type, value, field));
+  } else if (!wants_literal && is_literal(value)) {
     value = dump_json(value);
+  } else if (wants_literal && value.is_string()) {
+    if (auto parsed = try_parse_json(value.get<std::string>()); is_literal(parsed)) value = parsed;
+  }
 }
 
 // REST ignores unknown fields, but a misspelt one must not drop a rule's restriction.
@@ -93,8 +107,7 @@ outcome<nlohmann::json> canonical_form(const document_list& list, const nlohmann
 outcome<document_entry> parse_entry(const document_list& list, nlohmann::json entry, const std::string& project,
                                     std::string where) {
   if (!entry.is_object()) return document_error(where, "it must be an object with a name");
-  for (const auto& [field, value] : entry.items())
-    if (field != "source") turn_into_text(value);
+  convert_to_type(entry, list.post);
   auto name = TRY(take_name(entry, list.name_field, where));
   if (const auto* kind = find_resource_kind(list.type)) name = kind->canonical_name(name);
   where += " (" + name + ')';

@@ -32,7 +32,7 @@ struct apply_document {
   std::vector<document_entry> entries; // in the order of their creation
 };
 
-/// Unknown fields are refused. Numbers and booleans count as text. `project` is for the entries that name none.
+/// Unknown fields are refused. Values get the types of their schemas. `project` is for the entries that name none.
 outcome<apply_document> parse_document(std::string_view text, const std::string& project);
 
 /// Compares the document with the resources, and with what its last apply has left. `validates`: also asks the server

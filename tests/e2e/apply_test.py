@@ -32,6 +32,10 @@ network_acls:
 - name: web
   ingress:
   - {action: allow, protocol: tcp, destination_port: 80, state: enabled}
+network_zones:
+- {name: shop.test}
+network_zone_records:
+- {name: www, network_zone: shop.test, entries: [{type: A, value: 192.0.2.1, ttl: 300}, {type: TXT, value: 42, ttl: "60"}]}
 projects:
 - name: shop
   config: {features.images: false}
@@ -64,6 +68,7 @@ class Apply(DaemonTest):
         self.assertEqual(state_of(self.daemon), self.first)
         self.apply(self.shop)
         self.assertEqual((self.instance()["status"], self.instance()["config"]["user.mode"]), ("Running", "0755"))
+        self.assertEqual([(one["value"], one["ttl"]) for one in self.daemon.get("/1.0/network-zones/shop.test/records/www")["entries"]], [("192.0.2.1", 300), ("42", 60)])
         self.assertEqual(self.apply(self.shop).stdout, "No changes\n")
 
         self.daemon.troupe("config", "set", self.web, "--project", "shop", "limits.memory=512MiB", "user.theirs=1")
