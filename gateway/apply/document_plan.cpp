@@ -1,5 +1,6 @@
 #include "gateway/apply/document.hpp"
 
+#include "actors/config/config_keys.hpp"
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/store/change_history.hpp"
@@ -84,6 +85,23 @@ outcome<void> check_fixed_fields(const document_entry& entry, const nlohmann::js
         given.is_string() && !given.get_ref<const std::string&>().empty() && given != live[field])
       return fail(fault::invalid, "Its " + field + " is " + dump_json(live[field]) + ", which cannot be changed");
   return {};
+}
+
+/// The part of a request's validation that needs no other resource.
+outcome<void> check_changed_settings(const planned_change& change, const nlohmann::json& body) {
+  if (!has_word("instance profile", change.of.type)) return {};
+  auto after = fields_of(body, "config devices");
+  config_map config;
+  device_map devices;
+  for (const auto& [path, value] : after) {
+    auto is_changed = [&at = path](const field_change& one) {
+      return one.path.size() > 1 && one.path[0] == at[0] && one.path[1] == at[1];
+    };
+    if (!value.is_string() || path.size() < 2 || std::ranges::none_of(change.changes, is_changed)) continue;
+    (path[0] == "config" ? config : devices[path[1]]).emplace(path.back(), value.get<std::string>());
+  }
+  TRY(check_instance_config(config));
+  return check_devices(devices);
 }
 
 class document_planner {
@@ -185,7 +203,7 @@ private:
     starts_.push_back({now == "frozen" ? "unfreeze" : "start", entry.of, change});
   }
 
-  // By a search of its text, which may see a dependency where there is none. That only skips a validation.
+  // By a search of its text, which may see a dependency where there is none. That only skips the dry run.
   bool depends_on_earlier_change(const document_entry& entry) const {
     auto mentions = dump_json(entry.body) + entry.of.path + " default " + entry.of.project;
     auto is_mentioned = [&](const planned_change& one) { return mentions.find(one.of.name()) != std::string::npos; };
@@ -193,7 +211,11 @@ private:
   }
 
   outcome<void> add_change(const document_entry& entry, planned_change change, const local_request& request) {
-    if (validates_ && !request.method.empty() && !depends_on_earlier_change(entry)) TRY(session_.dry_run(request));
+    bool has_request = !request.method.empty();
+    if (validates_ && has_request && !depends_on_earlier_change(entry))
+      TRY(session_.dry_run(request));
+    else if (validates_)
+      TRY(check_changed_settings(change, has_request ? request.body : entry.body));
     if (change.action == "update") changing_.insert(entry.of.key());
     out_.changes.push_back(std::move(change));
     return {};

@@ -86,7 +86,7 @@ class Apply(DaemonTest):
 
         self.apply(self.shop)
         before = state_of(self.daemon)
-        update = self.shop.replace("destination_port: 80", "destination_port: 443").replace("limits.memory: 256MiB", "limits.memory: lots")
+        update = self.shop.replace("destination_port: 80", "destination_port: 443").replace("source: data", "source: missing")
         self.assertEqual(self.apply(update, check=False).returncode, 1)
         self.assertEqual(state_of(self.daemon), before)
 
@@ -116,6 +116,12 @@ class Apply(DaemonTest):
         overridden = own.replace("privileged: true", "privileged: false")
         self.apply(overridden)
         self.assertNotIn("next start", self.apply(by_profile(overridden), "diff").stdout)
+
+    def test_a_diff_validates_an_entry_that_needs_an_earlier_one(self):
+        for right, wrong in (("limits.memory", "limits.memroy"), ("path: /data", "path: /data, raedonly: true"), ("name: eth0", "nmae: eth0")):
+            diff = self.apply(self.shop.replace(right, wrong), "diff", check=False)
+            self.assertEqual(diff.returncode, 1, wrong)
+            self.assertRegex(diff.stderr, "memroy|raedonly|nmae")
 
     def test_mistakes_are_named(self):
         for text, said in (("instancs: []", "instancs"), ("profiles:\n- name: a\n  colour: red", "colour"), ("", "empty"),
