@@ -18,8 +18,7 @@ void replace_record(batch& into, const condition& stored, const applied_record& 
 
 outcome<void> record_listing(batch& into, const api_session& session, const change_set& all,
                              const declared_resource& one) {
-  auto live = TRY(session.find(one.of));
-  if (!live) return fail(fault::precondition, "It was deleted during the apply");
+  if (!TRY(session.find(one.of))) return fail(fault::precondition, "It was deleted during the apply");
   auto stored = unchanged(session.with.db.read(), table::counters, one.of.key());
   auto last = stored.value ? applied_record::parse(*stored.value) : applied_record{};
   bool is_new = all.includes("create", one.of);
@@ -27,7 +26,7 @@ outcome<void> record_listing(batch& into, const api_session& session, const chan
     if (last.document == all.document && last.declared == one.values) return {};
     return fail(fault::forbidden, "not authorized");
   }
-  applied_record record{all.document, one.of, one.values, fields_of(live->metadata, one.fields), last.listings};
+  applied_record record{all.document, one.of, one.values, *one.observed, last.listings};
   std::erase_if(record.observed, [](const auto& field) { return field.first.back().starts_with("volatile."); });
   // A document without a name could never release it.
   std::erase_if(record.listings, [](const auto& listing) { return listing.first.ends_with('/'); });
@@ -61,6 +60,21 @@ bool applied_record::is_prunable_by(const std::string& pruning) const {
 std::optional<applied_record> find_applied_record(const snapshot& records, const resource_ref& of) {
   auto bytes = records.get(table::counters, of.key());
   return bytes ? std::optional{applied_record::parse(*bytes)} : std::nullopt;
+}
+
+outcome<void> observe_change(const api_session& session, const change_set& changes, const planned_change& done) {
+  auto listed = std::ranges::find(changes.declared, done.of.key(), [](const auto& one) { return one.of.key(); });
+  if (listed == changes.declared.end() || (done.action != "create" && done.action != "update")) return {};
+  auto live = TRY(session.find(listed->of));
+  if (!live) return {};
+  auto planned = std::exchange(*listed->observed, fields_of(live->metadata, listed->fields));
+  // Another client may have set a declared value that the plan had found right.
+  for (const auto& [path, value] : listed->values) {
+    if (std::ranges::count(done.changes, path, &field_change::path) > 0 || done.action == "create") continue;
+    listed->observed->erase(path);
+    listed->observed->insert(planned.extract(path));
+  }
+  return {};
 }
 
 outcome<batch> record_apply(const api_session& session, const change_set& changes) {

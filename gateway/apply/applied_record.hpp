@@ -20,5 +20,7 @@ std::optional<applied_record> find_applied_record(const snapshot& records, const
 
 /// The writes of the records after the changes were made. Each needs the permission to change its resource. Blocks.
 outcome<batch> record_apply(const api_session& session, const change_set& changes);
+/// Notes the values that the server has stored for a change of a document.
+outcome<void> observe_change(const api_session& session, const change_set& changes, const planned_change& done);
 
 } // namespace troupe

@@ -59,10 +59,11 @@ public:
     session_.head.who = caller_from_text(journal_->caller, with.db.read());
   }
 
-  outcome<step_result> change(const planned_change& planned) {
+  outcome<step_result> change(const change_set& all, const planned_change& planned) {
     auto done = perform(planned);
     for (int attempt = 1; !done && is_retried_ && attempt < update_attempts; ++attempt)
       done = perform(planned, attempt);
+    if (done) done = observe_change(session_, all, planned);
     if (!done) return failure_of(planned.of, done.error());
     return step_result{{{}, {erase(table::meta, key_)}}};
   }
@@ -326,7 +327,7 @@ outcome<step_result> do_apply_step(services& with, local_api& api, const step_ac
   auto all = input_of<change_set>(act);
   if (!all) return fail(fault::internal, "The changes of the operation are lost");
   if (act.kind() == "apply.record") return runner.record(*all);
-  return runner.change(all->changes.at(std::stoul(std::string{act.arg("number")})));
+  return runner.change(*all, all->changes.at(std::stoul(std::string{act.arg("number")})));
 }
 
 outcome<void> undo_apply_step(services& with, local_api& api, const step_undo& undo) {

@@ -37,6 +37,8 @@ struct declared_resource {
   resource_ref of;
   std::string fields; // the names of those that an update can change
   field_values values;
+  /// Its fields when it was planned, or right after the apply has changed it. What differs later is drift.
+  std::shared_ptr<field_values> observed = std::make_shared<field_values>();
 };
 
 struct needed_restart {

@@ -167,6 +167,7 @@ private:
     auto at = applied_.find(entry.of.key());
     const auto* last = at != applied_.end() && at->second.document == out_.document ? &at->second : nullptr;
     auto fields = fields_of(live->metadata, entry.fields);
+    *entry.observed = fields;
     bool may_edit = TRY(session_.may("PUT", entry.of));
     if (!may_edit && !repeats_last_apply(entry.values, last, fields)) return fail(fault::forbidden, "not authorized");
     if (may_edit) TRY(check_placeholders(entry.values, fields));

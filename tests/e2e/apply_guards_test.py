@@ -2,6 +2,8 @@
 
 import contextlib
 import json
+import os
+import signal
 import socket
 import subprocess
 import unittest
@@ -127,6 +129,33 @@ class ApplyGuards(RolesTest):
         with self.failing_apply({"profiles": [{"name": "web", "config": {"user.a": "new", "user.b": "new"}}]}):
             self.must("PATCH", "/1.0/profiles/web", {"config": {"user.b": "theirs"}})
         self.assertEqual(self.daemon.get("/1.0/profiles/web")["config"], {"user.a": "old", "user.b": "theirs"})
+
+    @contextlib.contextmanager
+    def slow_to_stop(self):
+        """Yields a running instance, which shuts down only after the block."""
+        name = self.daemon.launch("slow")
+        self.addCleanup(self.daemon.delete, name)
+        init = self.daemon.get(f"/1.0/instances/{name}/state")["pid"]
+        os.kill(init, signal.SIGSTOP)
+        try:
+            yield name
+        finally:
+            os.kill(init, signal.SIGKILL)
+
+    def await_stopping(self, name):
+        eventually(lambda: "running" in self.daemon.get(f"/1.0/operations?entity=instance/default/{name}"), "the stop")
+
+    def test_a_change_by_hand_during_an_apply_is_drift(self):
+        document = {"name": "drifting", "profiles": [{"name": "web", "config": {"security.privileged": "false"}}]}
+        self.apply(document)
+        with self.slow_to_stop() as name:
+            document["instances"] = [{"name": name, "state": "stopped"}]
+            url = self.daemon.request("POST", "/1.0/apply", {"document": document})[1]["operation"]
+            self.await_stopping(name)
+            self.must("PATCH", "/1.0/profiles/web", {"config": {"security.privileged": "true", "security.nesting": "true"}})
+        self.assertEqual(self.daemon.get(url + "/wait")["err"], "")
+        self.assertEqual(self.apply(document).stdout.count("(drift"), 2)
+        self.assertEqual(self.daemon.get("/1.0/profiles/web")["config"], {"security.privileged": "false"})
 
     def test_only_a_client_that_may_edit_changes_the_record(self):
         url, restricted = f"/1.0/networks/{self.daemon.bridge}", Identity(self.folder, "restricted")
