@@ -8,6 +8,7 @@
 #include "gateway/apply/resource_actions.hpp"
 #include "gateway/apply/resource_trail.hpp"
 #include "gateway/cluster/member_headers.hpp"
+#include "gateway/trust/trust.hpp"
 #include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
@@ -68,7 +69,8 @@ public:
     return step_result{{{}, {erase(table::meta, key_)}}};
   }
 
-  outcome<step_result> record(const change_set& all) const {
+  outcome<step_result> record(const change_set& all) {
+    TRY(refresh_caller());
     TRY(check_deletions(session_, all));
     step_result out;
     out.more = TRY(record_apply(session_, all));
@@ -121,6 +123,11 @@ private:
     return commit_write({table::meta, key_, dump_json(nlohmann::json(*journal_))});
   }
 
+  outcome<void> refresh_caller() {
+    session_.head.who = TRY(with_current_permissions(session_.head.who, session_.with.db.read()));
+    return {};
+  }
+
   uint64_t last_event() const { return session_.with.db.read().last_seq(); }
 
   bool is_replaced(const resource_ref& of, uint64_t since) const {
@@ -128,7 +135,7 @@ private:
   }
 
   // Neither a late deletion nor its repeat may hit a new resource of the same name.
-  outcome<void> delete_planned(const planned_change& one) const {
+  outcome<void> delete_planned(const planned_change& one) {
     if (journal_->request.method == "prune") {
       auto record = find_applied_record(session_.with.db.read(), one.of); // it is erased with its resource
       if (!record) return {};
@@ -137,6 +144,7 @@ private:
     } else if (is_replaced(one.of, journal_->since)) {
       return {};
     }
+    TRY(refresh_caller());
     return delete_resource(session_, one.of, one.created_at);
   }
 
@@ -168,6 +176,7 @@ private:
 
   outcome<void> perform(planned_change change, int attempt = 0) {
     is_retried_ = false;
+    TRY(refresh_caller());
     auto request = TRY(prepare(change));
     if (!change.of.path.starts_with("/1.0/cluster/")) // those requests start no operation
       request.idempotency_key = key_ + '/' + std::to_string(attempt);

@@ -24,6 +24,22 @@ caller unprivileged_caller(uint32_t uid, const snapshot& records) {
   return out;
 }
 
+/// False: it has none. `is_signed`: by the server's CA.
+bool give_certificate_rights(principal& who, const snapshot& records, const std::string& fingerprint, bool is_signed) {
+  auto record = load<schema::Certificate>(records, table::certificates, fingerprint);
+  auto identity = load<schema::Identity>(records, table::identities, identity_key("tls", fingerprint));
+  if (!record && !identity && !(is_signed && server_flag(records, "core.trust_ca_certificates"))) return false;
+  who.level = trust::full;
+  if (identity && !record) give_groups(who, records, *identity);
+  if (record)
+    record->read([&](schema::Certificate::Reader c) {
+      who.level = level_of(c);
+      who.projects = to_vector(c.getProjects());
+      if (who.level == trust::metrics && !c.getRestricted()) who.projects = {std::string{every_project}};
+    });
+  return true;
+}
+
 rights_cache& known_rights() {
   static rights_cache all;
   return all;
@@ -52,24 +68,28 @@ caller caller_of(const http_peer& peer, const snapshot& records) {
     out.doubt = "The certificate is not signed by the server's CA, or is revoked";
     return out;
   }
-  auto record = load<schema::Certificate>(records, table::certificates, peer.shown->fingerprint);
-  auto identity = load<schema::Identity>(records, table::identities, identity_key("tls", peer.shown->fingerprint));
-  bool by_authority = server_flag(records, "core.trust_ca_certificates") && peer.has_authority;
-  if (!record && !identity && !by_authority) {
+  if (!give_certificate_rights(out.who, records, peer.shown->fingerprint, peer.has_authority)) {
     out.doubt = "The certificate is not known";
     return out;
   }
   out.who.username = peer.shown->fingerprint;
   out.until = peer.shown->valid_until + 1;
-  out.who.level = trust::full;
-  if (identity && !record) give_groups(out.who, records, *identity);
-  if (record)
-    record->read([&](schema::Certificate::Reader c) {
-      out.who.level = level_of(c);
-      out.who.projects = to_vector(c.getProjects());
-      if (out.who.level == trust::metrics && !c.getRestricted()) out.who.projects = {std::string{every_project}};
-    });
   return out;
+}
+
+outcome<principal> with_current_permissions(principal who, const snapshot& records) {
+  auto revoked = fail(fault::forbidden, "The client is no longer trusted");
+  if (who.protocol == "tls") {
+    if (!give_certificate_rights(who, records, who.username, who.level == trust::full)) return revoked;
+  } else if (who.protocol == "oidc" || who.protocol == "bearer") {
+    auto identity = load<schema::Identity>(records, table::identities, identity_key(who.protocol, who.username));
+    auto has_token = [](auto i) { return i.getTokenHash().size() > 0 && i.getTokenExpiresAt() > now_seconds(); };
+    if (!identity || (who.protocol == "bearer" && !identity->read(has_token))) return revoked;
+    give_groups(who, records, *identity);
+  } else if (who.level == trust::restricted) {
+    if (get(project_config(records, project_of_user(who.uid)), project_owner_key) != who.username) return revoked;
+  }
+  return who;
 }
 
 } // namespace troupe

@@ -28,6 +28,9 @@ inline constexpr const char* project_owner_key = "user.troupe.owner";
 /// Looked up for every request, so that what is removed counts no more. Cheap: one read of a record.
 caller caller_of(const http_peer& peer, const snapshot& records);
 
+/// For work that outlasts its request. fault::forbidden if the client's certificate, identity or token was removed.
+outcome<principal> with_current_permissions(principal who, const snapshot& records);
+
 /// The caller is this identity, and may do what its groups give.
 void give_groups(principal& who, const snapshot& records, const identity_record& identity);
 

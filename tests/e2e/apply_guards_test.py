@@ -157,6 +157,27 @@ class ApplyGuards(RolesTest):
         self.assertEqual(self.apply(document).stdout.count("(drift"), 2)
         self.assertEqual(self.daemon.get("/1.0/profiles/web")["config"], {"security.privileged": "false"})
 
+    def apply_during(self, who, revoke):
+        """The error of an apply that would replace a volume, and whose client loses its access at the first step."""
+        self.assertEqual(self.error_of(who, volumes("revoked", "old")), "")
+        with self.slow_to_stop() as name:
+            document = {**volumes("revoked", "new"), "instances": [{"name": name, "state": "stopped"}]}
+            url = self.call("POST", "/1.0/apply", {"document": document, "prune": True}, who)[1]["operation"]
+            self.await_stopping(name)
+            revoke()
+        error = self.daemon.get(url + "/wait")["err"]
+        self.assertEqual((self.daemon.get(VOLUMES), self.daemon.status(name)), ([f"{VOLUMES}/old"], "Running"))
+        return error
+
+    def test_an_apply_ends_when_its_certificate_is_removed(self):
+        who = Identity(self.folder, "removed")
+        self.trust(who)
+        self.assertIn("no longer trusted", self.apply_during(who, lambda: self.must("DELETE", f"/1.0/certificates/{who.fingerprint}")))
+
+    def test_an_apply_ends_when_its_group_loses_a_permission(self):
+        narrow = lambda: self.give("members", ("project", "/1.0/projects/default", "viewer"))
+        self.assertIn("not authorized", self.apply_during(self.member("operator"), narrow))
+
     def test_only_a_client_that_may_edit_changes_the_record(self):
         url, restricted = f"/1.0/networks/{self.daemon.bridge}", Identity(self.folder, "restricted")
         self.trust(restricted, restricted=True, projects=["default"])
