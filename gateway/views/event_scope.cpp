@@ -51,6 +51,9 @@ std::string_view path_of_source(schema::Event::Reader event) {
 bool may_see_changes(const principal& who, schema::Event::Reader event) {
   if (who.level == trust::full) return true;
   auto guard = guard_of_path(view(event.getProject()), path_of_source(event));
+  // It may change the networks of its projects, but not those of the host.
+  if (who.level == trust::restricted && guard.type == "network")
+    return guard.project != "default" && who.may_see(guard.project);
   // Viewers do not see the config of these.
   if (has_word("server storage_pool network", guard.type))
     return who.level == trust::granted && who.may(guard.type == "server" ? "admin" : "can_edit", guard);

@@ -33,3 +33,17 @@ TEST_CASE("a star in the place of the project is for who may follow the server's
   }
   CHECK_FALSE(may(both, ">")); // of which nobody says what it is
 }
+
+TEST_CASE("a restricted client sees the changes of its own networks, but not those of the host") {
+  principal tenant{"shop", "tls", "127.0.0.1:1", ~0U, trust::restricted, {"shop", "default"}};
+  auto sees = [&](const char* project) {
+    auto event = message<schema::Event>::make([&](schema::Event::Builder e) {
+      e.setProject(project);
+      e.setSource("/1.0/networks/net");
+    });
+    return event.read([&](auto e) { return may_see_changes(tenant, e); });
+  };
+  CHECK(sees("shop"));
+  CHECK_FALSE(sees("bank"));
+  CHECK_FALSE(sees("default"));
+}
