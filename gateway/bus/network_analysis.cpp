@@ -27,7 +27,8 @@ kj::Promise<void> explain_network_packet(const call_ptr& c) {
 
 kj::Promise<void> network_acl_log(const call_ptr& c) {
   return reply_from_blocking_thread(c, [&with = c->with(), head = c->at.head, name = c->at.name()] {
-    return acl_log(with, head->project, name).map(results_of<bus::NetworkAcl::LogResults, schema::NetworkAclLogEntry>);
+    return acl_log(with, head->who, head->project, name)
+        .map(results_of<bus::NetworkAcl::LogResults, schema::NetworkAclLogEntry>);
   });
 }
 

@@ -90,8 +90,9 @@ outcome<std::string> list_allocations(const rest_request& from) {
   outcome<void> good;
   records.scan(table::networks, all ? "" : home + "/", [&](std::string_view key, std::string_view bytes) {
     auto thing = split_key(key);
-    if (!from.head->who.may("can_view", {"network", all ? thing.project : from.project, thing.name})) return true;
-    if (!all && !shows_network(records, from.project, thing.name)) return true;
+    bool is_visible = all ? sees_network_at_home(records, from.head->who, thing.project, thing.name)
+                          : from.sees("network", thing.name) && shows_network(records, from.project, thing.name);
+    if (!is_visible) return true;
     auto network = network_record::from_bytes(bytes);
     auto config = network.read([](schema::NetworkSpec::Reader n) { return to_map(n.getConfig()); });
     auto found = allocations_of(from, network, url_of_in("networks", thing.project, thing.name), config, owners);

@@ -28,7 +28,7 @@ message<schema::NetworkPacket> packet_in_query(const rest_request& from) {
 
 // One JSON object per line, as in LXD.
 void send_acl_log(const rest_request& from) {
-  auto entries = acl_log(from.with(), from.head->project, from.parameter(0));
+  auto entries = acl_log(from.with(), from.head->who, from.head->project, from.parameter(0));
   if (!entries) return reply_error(from, entries.error());
   std::string lines;
   for (auto& entry : *entries) lines += to_json(entry) + '\n';

@@ -61,7 +61,9 @@ outcome<std::string> list_networks(const rest_request& from) {
   auto filter = TRY(list_filter::parse(from.http->parameter("filter")));
   json_list list;
   auto show = [&](std::string_view name, auto&& full) {
-    if (!all && !shows_network(records, from.project, name)) return;
+    if (!shows_network(records, from.project, name) &&
+        !(all && sees_network_at_home(records, from.head->who, from.head->project, name)))
+      return;
     if (!filter.empty() && !filter.matches(full())) return;
     if (from.recursion() == 0)
       list.url("/1.0/networks/", name);

@@ -4,6 +4,7 @@
 #include "actors/networks/setup_reader.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/resources/resource_id.hpp"
+#include "gateway/views/visible_urls.hpp"
 #include "messages/try.hpp"
 #include "net/acl/evaluator.hpp"
 #include "runtime/base/text.hpp"
@@ -80,6 +81,12 @@ message<schema::NetworkAclLogEntry> log_entry_of(schema::Event::Reader event) {
   });
 }
 
+bool sees_all_users(const snapshot& records, const principal& who, const network_id& network) {
+  auto users = users_of_network(records, network.project, network.name);
+  std::erase_if(users, [](auto& url) { return url.starts_with("/1.0/profiles/"); }); // they send no packets
+  return !users.empty() && visible_urls(who, users) == users;
+}
+
 void fill_backend_health(schema::NetworkLoadBalancerState::Backend::Builder to, const address_listener& listener,
                          std::string_view backend, const config_map& health) {
   std::map<std::string, std::pair<uint8_t, uint16_t>> checked; // by health key
@@ -117,8 +124,8 @@ outcome<message<schema::NetworkAclDecision>> explain_packet(const services& with
   });
 }
 
-outcome<std::vector<message<schema::NetworkAclLogEntry>>> acl_log(const services& with, const std::string& project,
-                                                                  const std::string& acl) {
+outcome<std::vector<message<schema::NetworkAclLogEntry>>> acl_log(const services& with, const principal& who,
+                                                                  const std::string& project, const std::string& acl) {
   constexpr size_t entries_max = 1000;
   if (!with.db.read().get(network_tables().acls, in_project(project, acl)))
     return fail(fault::not_found, "Network ACL not found");
@@ -127,7 +134,14 @@ outcome<std::vector<message<schema::NetworkAclLogEntry>>> acl_log(const services
       {.wanted = hits, .entity = history_prefix("network-acl", project, acl), .count_max = entries_max}};
   while (search.go_on(with.db.read())) continue;
   std::vector<message<schema::NetworkAclLogEntry>> out;
-  for (auto& event : search.found()) out.push_back(event.read(log_entry_of));
+  bool sees_all = who.may("can_view", {"network_acl", project, acl});
+  std::map<std::string, bool> is_shown; // by network
+  for (auto& event : search.found()) {
+    auto [network, is_new] =
+        is_shown.emplace(event.read([](auto e) { return to_map(e.getContext())["network"]; }), true);
+    if (is_new && !sees_all) network->second = sees_all_users(with.db.read(), who, {project, network->first});
+    if (network->second) out.push_back(event.read(log_entry_of));
+  }
   return out;
 }
 

@@ -131,6 +131,12 @@ bool shows_network(const snapshot& records, std::string_view project, std::strin
                      records.get(table::networks, in_project(home, name)).has_value());
 }
 
+bool sees_network_at_home(const snapshot& records, const principal& who, const std::string& home,
+                          std::string_view name) {
+  return who.may("can_view", {"network", home, std::string{name}}) &&
+         (who.level != trust::restricted || shows_network(records, home, name));
+}
+
 bool sees_host_links(const header& head) {
   return head.project == "default" && head.who.may("can_view_unmanaged_networks", the_server());
 }

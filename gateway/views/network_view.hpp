@@ -27,6 +27,9 @@ message<schema::NetworkSpec> shown_network(const principal& who, const std::stri
 
 /// Whether who comes through that project sees a network of that name, if there is one: restricted.networks.access.
 bool shows_network(const snapshot& records, std::string_view project, std::string_view name);
+/// Whether `who` sees the network in `home`, the project that has it.
+bool sees_network_at_home(const snapshot& records, const principal& who, const std::string& home,
+                          std::string_view name);
 
 /// The host's own interfaces, which no network of ours is: for those who may see the host, and in project default only.
 bool sees_host_links(const header& head);

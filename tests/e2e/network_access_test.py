@@ -4,6 +4,7 @@ import unittest
 
 from https_e2e import RolesTest
 from identities import Identity
+from troupe_e2e import eventually
 
 
 class NetworkAccessTest(RolesTest):
@@ -39,6 +40,34 @@ class NetworkAccessTest(RolesTest):
             self.assertEqual(status, 200, path)
             self.assertNotIn(secret, str(shown), path)
             self.assertIn(secret, str(self.daemon.get(path)), path)
+
+    def tenant(self, project, config):
+        self.must("POST", "/1.0/projects", {"name": project, "config": {"features.images": "false", "features.profiles": "false", **config}})
+        self.addCleanup(self.must, "DELETE", f"/1.0/projects/{project}")
+        made = Identity(self.folder, project)
+        self.trust(made, name=project, restricted=True, projects=[project])
+        return lambda path: self.call("GET", f"{path}project={project}", identity=made)
+
+    def test_lists_of_all_projects_leave_out_a_hidden_network(self):
+        get = self.tenant("narrow", {"features.profiles": "true", "restricted": "true", "restricted.networks.access": "other"})
+        for path in ("/1.0/networks?recursion=1&all-projects=true&", "/1.0/network-allocations?all-projects=true&"):
+            status, shown = get(path)
+            self.assertEqual((status, self.daemon.bridge in str(shown)), (200, False), path)
+            self.assertIn(self.daemon.bridge, str(self.daemon.get(path + "project=narrow")), path)
+
+    def test_the_log_of_an_inherited_acl_has_no_packets_of_other_tenants(self):
+        self.must("POST", "/1.0/network-acls", {"name": "audit", "egress": [{"action": "allow", "state": "logged"}]})
+        self.must("PATCH", f"/1.0/networks/{self.daemon.bridge}", {"config": {"security.acls": "audit"}})
+        bank, shop, name = self.tenant("bank", {}), self.tenant("shop", {}), self.daemon.name("db")
+        self.daemon.lxc("launch", "busybox", name, "--project", "bank")
+        self.addCleanup(self.daemon.lxc, "delete", "--force", name, "--project", "bank")
+
+        def has_hit():
+            self.daemon.lxc("exec", name, "--project", "bank", "--", "nc", "-w", "1", f"{self.daemon.subnet}.1", "4711", check=False)
+            return "4711" in str(bank("/1.0/network-acls/audit/log?"))
+        eventually(has_hit, "the tenant's own packet")
+        status, shown = shop("/1.0/network-acls/audit/log?")
+        self.assertEqual((status, "4711" in str(shown)), (200, False))
 
 
 if __name__ == "__main__":
