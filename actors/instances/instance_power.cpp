@@ -16,6 +16,7 @@
 #include "actors/messaging/pool_drivers.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/projects/device_conflicts.hpp"
+#include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/storage/pools.hpp"
@@ -94,6 +95,16 @@ void add_record_after_boot(const instance_ptr& me, const id_range& ids, batch& t
   })));
 }
 
+// A failover starts what was reported as running, so such a start succeeds only together with its report.
+void add_report_for_failover(const instance_ptr& me, batch& to) {
+  auto records = me->with.db.read();
+  auto spec = find_lease(records, own_member(records)) ? me->spec() : std::nullopt;
+  auto pool = spec ? me->with.pools->find(spec->read([](auto s) { return text(s.getPool()); })) : nullptr;
+  if (!pool || pool->shared() == nullptr) return;
+  to.conditions.push_back({table::instances, me->id(), std::string{spec->bytes()}});
+  to.writes.push_back(put(table::reports, report_key(own_location(records), table::statuses, me->id()), me->status));
+}
+
 void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome outcome) {
   if (!outcome) return boot_failed(me, request, std::move(outcome.error()));
   auto& [alive, live, ids, forwarding, volumes] = **outcome;
@@ -111,6 +122,7 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
   }));
   auto result = result_with(me, *request.head, request.action == "restart" ? "instance-restarted" : "instance-started");
   if (!request.arriving) add_record_after_boot(me, ids, result.more);
+  if (request.action == "start" && !request.arriving) add_report_for_failover(me, result.more);
   if (me->boot_abandoned) {
     me->boot_abandoned = false;
     send_later(me->self, std::chrono::seconds{force_patience}, halt_timeout{me->life, true});

@@ -38,11 +38,33 @@ void replaced_removal_erases_no_disk() {
   auto ended = await_end(runner, removal);
   require(ended.value("/failure/code"_json_pointer, "") == "precondition", "The replaced removal has gone on");
   require(read_whole_file(disk) == label, "Lost data: " + disk + " was erased");
-  await_online(runner, true);
+}
+
+void acknowledged_start_survives_failover() {
+  auto &first = host_number(1), &second = host_number(2), &lost = host_number(3);
+  auto power = [](const char* action) -> rest_call {
+    return {"PUT", "/1.0/instances/late/state", {{"action", action}, {"timeout", 30}}};
+  };
+  must_call(first, {"POST", "/1.0/instances?target=" + lost.name, empty_instance("late", shared_pool)});
+  for (const auto* action : {"start", "stop"}) must_call(lost, power(action)); // a first start needs the quorum anyway
+  wait_for(2s);
+  for (auto* other : {&first, &second}) disconnect(lost, *other);
+  auto start = begin_operation(lost, power("start"));
+  wait_for(30s);
+  for (auto* other : {&first, &second}) reconnect(lost, *other);
+  bool has_succeeded = await_end(lost, start).at("status_code") == 200;
+  bool runs = std::ranges::any_of(hosts(), [](auto* one) { return one->find_process("late") != 0; });
+  require(runs == has_succeeded, "The result of a start disagrees with the instance's state after a failover");
 }
 
 } // namespace
 
-void run_scripted_cases() { replaced_removal_erases_no_disk(); }
+void run_scripted_cases() {
+  for (auto* run : {replaced_removal_erases_no_disk, acknowledged_start_survives_failover}) {
+    run();
+    await_online(host_number(3), true);
+    wait_for(10s); // for its lease
+  }
+}
 
 } // namespace troupe::sim
