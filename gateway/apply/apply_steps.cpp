@@ -267,7 +267,8 @@ private:
 
   outcome<void> take_back() {
     TRY(catch_up_with_events());
-    if (journal_->result.empty()) {
+    auto member = journal_->request.member; // a removed one cannot answer, and commits nothing more
+    if (journal_->result.empty() && (member == 0 || find_member(session_.with.db.read(), member))) {
       auto repeated = send_request();
       if (journal_->result.empty()) return repeated;
       TRY(store_journal());
