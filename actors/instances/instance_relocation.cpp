@@ -197,6 +197,7 @@ outcome<std::shared_ptr<saga>> plan_arrival(const services& with, const envelope
     to_instance whom{request.head->project, text(arrival.getName())};
     auto key = in_project(whom.project, whom.name);
     if (other_owner(records, key) == 0) return fail(fault::wrong_state, "No other member has the instance");
+    TRY(check_departs_from(other_owner(records, key), text(arrival.getMark())));
     auto before = *load<schema::InstanceSpec>(records, table::instances, key);
     auto effective = before.read([&](auto s) { return expand(records, s); });
     auto spec = as_arrived(with, records, before, effective.config, key);

@@ -1,5 +1,6 @@
 #include "actors/storage/transfer_steps.hpp"
 
+#include "actors/operations/operation_record.hpp"
 #include "actors/records/names.hpp"
 #include "messages/try.hpp"
 
@@ -29,5 +30,10 @@ std::string received_volume(const saga_step& step, size_t number) {
 }
 
 std::string departure_mark(std::string_view key) { return "departure/" + std::string{key}; }
+
+outcome<void> check_departs_from(uint32_t owner, const std::string& departure) {
+  if (auto sender = member_in_id(departure); sender == 0 || sender == owner) return {};
+  return fail(fault::wrong_state, "Another member has taken it over during the move");
+}
 
 } // namespace troupe

@@ -27,5 +27,7 @@ std::string received_prefix(const saga_step& step);
 
 /// Where table::counters has the id of the operation that sends the instance or volume with that key to another member.
 std::string departure_mark(std::string_view key);
+/// Refuses the departure of another member than `owner`. One that was cut off may go on with it after a failover.
+outcome<void> check_departs_from(uint32_t owner, const std::string& departure);
 
 } // namespace troupe

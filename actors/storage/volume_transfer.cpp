@@ -272,6 +272,7 @@ outcome<std::shared_ptr<saga>> plan_volume_arrival(const snapshot& records, cons
   auto where = place_of(records, *head, request.pool, name);
   auto record = TRY(find_volume(records, where));
   if (own_volume(records, where.key())) return fail(fault::wrong_state, "No other member has the storage volume");
+  if (!request.departure.empty()) TRY(check_departs_from(member_of(record), request.departure));
   auto plan = volume_saga(where, head, "volume.move", "Receiving storage volume from another member");
   if (request.is_shared) return add_shared_arrival(*plan, records, record, request.departure).map([&] { return plan; });
   plan->before.push_back(add_moved_volume(*plan, records, record));

@@ -57,10 +57,38 @@ void acknowledged_start_survives_failover() {
   require(runs == has_succeeded, "The result of a start disagrees with the instance's state after a failover");
 }
 
+bool is_sending(const host& at) {
+  auto records = records_of(at);
+  return std::ranges::any_of(keys_of(records, table::journal), [&](auto& id) {
+    auto record = load<schema::Operation>(records, table::operations, id);
+    return record->read([](auto op) { return view(op.getKind()) == "instance.depart"; });
+  });
+}
+
+// The failover chooses another member than `Target` for one of its values.
+template <size_t Target>
+void late_move_takes_nothing_after_failover() {
+  auto &target = host_number(Target), &source = host_number(3);
+  const std::string url = "/1.0/instances/moving";
+  must_call(source, {"POST", "/1.0/instances?target=" + source.name, empty_instance("moving", shared_pool)});
+  must_call(source, {"PUT", url + "/state", {{"action", "start"}}});
+  auto move = begin_operation(source, {"POST", url + "?target=" + target.name, {{"migration", true}}});
+  while (!is_sending(source)) wait_for(100us);
+  source.running->paused_until = now() + 30s;
+  await_end(source, move);
+  std::string location = must_call(target, {"GET", url}).at("location");
+  for (auto* one : hosts())
+    require((one->find_process("moving") != 0) == (one->name == location),
+            "Two writers: it does not run on " + location);
+  must_call(target, {"PUT", url + "/state", {{"action", "stop"}, {"timeout", 30}}});
+  must_call(target, {"DELETE", url});
+}
+
 } // namespace
 
 void run_scripted_cases() {
-  for (auto* run : {replaced_removal_erases_no_disk, acknowledged_start_survives_failover}) {
+  for (auto* run : {replaced_removal_erases_no_disk, acknowledged_start_survives_failover,
+                    late_move_takes_nothing_after_failover<1>, late_move_takes_nothing_after_failover<2>}) {
     run();
     await_online(host_number(3), true);
     wait_for(10s); // for its lease
