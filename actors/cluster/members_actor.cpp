@@ -46,7 +46,8 @@ struct members_data {
   std::optional<cluster_view::clock::time_point> leads_since = {};
   std::map<member_id, cluster_view::clock::time_point> watched_since = {}; // when this leader first saw each member
   cluster_view::clock::time_point looked_at = {};
-  std::set<member_id> asked = {}; // for peers, without an answer yet
+  std::set<member_id> asked = {};   // for peers, without an answer yet
+  std::set<member_id> relayed = {}; // leaving members whose last events were waited for
   std::map<member_id, announced_shutdown> shutting_down = {};
   std::multimap<member_id, sure_promise> handovers = {};
   cluster_view::clock::time_point health_checked_at = {};
@@ -110,6 +111,17 @@ void recheck_handovers(const members_ptr& me) {
              }});
 }
 
+// Events bypass Raft, and a removed member cannot relay its last ones. The reply to a request about an operation is
+// passed on when the member's events have arrived.
+void await_last_events(const members_ptr& me, member_id leaving) {
+  resume go_on{[me] {
+    me->changing_duty = false;
+    look_after_members(me);
+  }};
+  call_member_by_rest(me->with, leaving, {"GET", "/1.0/operations/none"},
+                      [back = handle_of(me->self), go_on](const outcome<std::string>&) { post(back, go_on); });
+}
+
 // A change that is refused is tried again at the next look.
 void give_duties(const members_ptr& me, const snapshot& records, const cluster_view::standing& now) {
   if (me->changing_duty) return;
@@ -123,12 +135,16 @@ void give_duties(const members_ptr& me, const snapshot& records, const cluster_v
     one.online = one.online && !me->shutting_down.contains(one.id);
   }
   auto next = next_duty(all, now.self, static_cast<size_t>(server_number(records, "cluster.max_voters")));
-  bool awaits_answers = cluster_view::clock::now() - *me->leads_since < answer_time &&
-                        std::ranges::any_of(all, [](auto& one) { return one.online && !one.answers; });
+  bool is_new_leader = cluster_view::clock::now() - *me->leads_since < answer_time;
+  bool awaits_answers = is_new_leader && std::ranges::any_of(all, [](auto& one) { return one.online && !one.answers; });
   answer_handovers(*me, now, !next && !awaits_answers);
   if (!next && !me->handovers.empty()) recheck_handovers(me);
   if (!next) return;
   me->changing_duty = true;
+  auto [who, what] = *next;
+  if (what == change_duty::kind::remove && (is_new_leader || has_just_answered(*me, who)) &&
+      me->relayed.insert(who).second)
+    return await_last_events(me, who);
   ask<void>(me->self, me->with.find(role::store), *next, [me](const outcome<void>&) {
     me->changing_duty = false;
     if (!me->handovers.empty()) recheck_handovers(me);
@@ -370,6 +386,7 @@ void look_after_members(const members_ptr& me) {
   if (!now.leads() || stood_still) {
     me->leads_since.reset();
     me->watched_since.clear();
+    me->relayed.clear();
     me->leases = {};
   }
   if (now.leads() && !me->leads_since) me->leads_since = time;
