@@ -20,6 +20,7 @@ namespace troupe {
 namespace {
 
 constexpr const char* replica_status_key = "user.troupe.replica.status";
+constexpr const char* stopped_by_failover = "Stopping";             // a status with which the replica is started
 constexpr const char* failed_over_key = "user.troupe.failover.job"; // holds the job's name
 constexpr std::string_view member_replica_suffix = "-replica";      // names are unique in a cluster
 constexpr int source_stop_seconds = 120;
@@ -51,6 +52,17 @@ outcome<void> update_replica(job_run& run, const std::string& project, const std
   return run.perform(role::instances, letter_to_instance{{project, name}, request});
 }
 
+outcome<void> set_replica_config(job_run& run, const spec_record& replica, const config_map& config) {
+  return replica.read([&](schema::InstanceSpec::Reader s) {
+    return update_replica(run, text(s.getProject()), text(s.getName()),
+                          {{"architecture", text(s.getArchitecture())},
+                           {"description", text(s.getDescription())},
+                           {"profiles", to_vector(s.getProfiles())},
+                           {"config", config},
+                           {"devices", to_map(s.getDevices())}});
+  });
+}
+
 /// An empty value unsets the key.
 outcome<void> set_replica_volume_key(const job_run& run, const volume_place& where, const char* key,
                                      const std::string& value) {
@@ -68,20 +80,26 @@ outcome<void> set_replica_volume_key(const job_run& run, const volume_place& whe
 struct replicated_volume {
   std::string source_pool, url;
   volume_place replica;
+  bool is_writable;
+
+  std::string key() const { return source_pool + ' ' + replica.key(); }
 };
 
 class replicator {
 public:
   replicator(job_run& run, replication_source source) : run_{run}, source_{std::move(source)} {}
 
-  outcome<std::vector<source_instance>> selected() {
+  /// With the sources of the replicas in `also`, which the job may have ceased to select.
+  outcome<std::vector<source_instance>> selected(const std::vector<to_instance>& also = {}) {
     std::vector<source_instance> out;
     for (auto& shown : TRY(source_.call("GET", "/1.0/instances?recursion=1&all-projects=true"))) {
       source_instance one{shown};
       if (matches_names(run_.setting("projects"), one.project)) source_names_.insert(one.name);
       auto config = shown.value("expanded_config", config_map{});
-      if (!config.contains(replica_job_key) && !config.contains(verification_key) && !is_covered_by_cluster(one) &&
-          selects_instance(run_.job.config, one.project, one.name, config))
+      if (config.contains(replica_job_key) || config.contains(verification_key)) continue;
+      listed_.push_back(one);
+      if (has_replica_in(also, one) ||
+          (!is_covered_by_cluster(one) && selects_instance(run_.job.config, one.project, one.name, config)))
         out.push_back(std::move(one));
     }
     for (auto& one : out)
@@ -92,6 +110,30 @@ public:
   /// Requires a call of `selected`.
   outcome<void> check_listed_instances() const {
     return check_listed_names(run_.job.config, "instances", source_names_);
+  }
+
+  /// Of all instances that `selected` has seen, by the keys that their replicas would have.
+  config_map origins() const {
+    config_map out;
+    for (auto& one : listed_) out[in_project(one.project, replica_name(one))] = source_instance_origin(one.shown);
+    return out;
+  }
+
+  /// Refuses to fail these over while an instance that stays on the source uses one of their volumes.
+  outcome<void> check_no_other_users(const std::vector<to_instance>& replicas) const {
+    std::multimap<std::string, std::pair<std::string, bool>> staying; // by volume: a user, and whether it writes
+    for (auto& one : listed_)
+      if (one.runs() && !has_replica_in(replicas, one))
+        for (auto& volume : volumes_of(one)) staying.insert({volume.key(), {one.name, volume.is_writable}});
+    for (auto& one : listed_)
+      for (auto& volume : has_replica_in(replicas, one) ? volumes_of(one) : std::vector<replicated_volume>{})
+        for (auto [user, end] = staying.equal_range(volume.key()); user != end; ++user)
+          if ((volume.is_writable || user->second.second) &&
+              TRY(source_.call("GET", volume.url)).value("content_type", "") != "iso")
+            return fail(fault::wrong_state, "The instance " + user->second.first + " would go on using the volume " +
+                                                volume.replica.name + " of " + one.name +
+                                                " on the source. Stop it, or replicate it too");
+    return {};
   }
 
   std::string replica_name(const source_instance& of) const {
@@ -116,7 +158,8 @@ public:
     for (auto& volume : volumes_of(of)) TRY(pull_volume(of.project, volume));
     TRY(check_instance(of)); // the volumes may have taken hours
     auto body = settings_of(of);
-    body["config"][replica_status_key] = status;
+    bool awaits_failover = !of.runs() && get(had, replica_status_key) == stopped_by_failover;
+    body["config"][replica_status_key] = awaits_failover ? stopped_by_failover : status;
     body["config"][replica_time_key] = started_at;
     auto post = body;
     post.update({{"name", replica_name(of)}, {"type", of.shown.value("type", "")}});
@@ -138,8 +181,9 @@ public:
     TRY(address(of));
     if (of.shown.value("ephemeral", false)) return fail(fault::unsupported, "It is ephemeral: a stop would delete it");
     TRY(check_replicas(of));
-    if (of.runs()) TRY(source_.change("PUT", of.url("/state"), {{"action", "stop"}, {"timeout", source_stop_seconds}}));
-    auto done = replicate(of, of.shown.value("status", "")).and_then([&] { return protect_from_start(of); });
+    if (of.runs()) TRY(stop_source(of));
+    auto done =
+        replicate(of, of.runs() ? stopped_by_failover : "Stopped").and_then([&] { return protect_from_start(of); });
     if (done) return done;
     bool runs_again = of.runs() && source_.change("PUT", of.url("/state"), {{"action", "start"}});
     return fail(done.error().code, done.error().message + (runs_again ? "; it runs on the source again" : ""));
@@ -164,6 +208,21 @@ public:
   }
 
 private:
+  bool has_replica_in(const std::vector<to_instance>& replicas, const source_instance& of) const {
+    auto name = replica_name(of);
+    return std::ranges::any_of(replicas, [&](auto& one) { return one.project == of.project && one.name == name; });
+  }
+
+  // The replica notes it first, so that the repeat of an interrupted failover starts it.
+  outcome<void> stop_source(const source_instance& of) {
+    auto replica = own_instance(run_.with.db.read(), in_project(of.project, replica_name(of)));
+    if (!replica) return fail(fault::not_found, "The replica has been deleted");
+    auto config = config_of_replica(*replica);
+    config[replica_status_key] = stopped_by_failover;
+    TRY(set_replica_config(run_, *replica, config));
+    return source_.change("PUT", of.url("/state"), {{"action", "stop"}, {"timeout", source_stop_seconds}});
+  }
+
   outcome<replication_peers*> peers() const {
     if (auto* found = run_.host.peers.load()) return found;
     return fail(fault::busy, "The server is starting or stopping");
@@ -220,8 +279,9 @@ private:
       std::string from{get(entry.second, "pool")}, name{split(get(entry.second, "source"), '/').front()};
       auto pool = run_.setting("pool").empty() ? from : run_.setting("pool");
       auto path = "/1.0/storage-pools/" + percent_encoded(from) + "/volumes/custom/" + percent_encoded(name);
-      out.push_back(
-          {from, in_url(of.project, path), place_of(run_.with.db.read(), *run_.head_in(of.project), pool, name)});
+      out.push_back({from, in_url(of.project, path),
+                     place_of(run_.with.db.read(), *run_.head_in(of.project), pool, name),
+                     !is_true(get(entry.second, "readonly"))});
     }
     return out;
   }
@@ -281,6 +341,7 @@ private:
 
   job_run& run_;
   replication_source source_;
+  std::vector<source_instance> listed_;                       // also those that are not selected
   std::set<std::string> source_names_;                        // of all instances in the selected projects
   std::map<std::string, std::set<std::string>> source_pools_; // by the key of a volume's replica
 };
@@ -304,29 +365,34 @@ outcome<void> promote_replica(job_run& run, const std::string& project, const st
   bool starts = get(config, replica_status_key) != "Stopped";
   for (auto* key : {replica_job_key, replica_status_key, replica_creation_key, start_protection}) config.erase(key);
   config[failed_over_key] = run.job.name;
-  TRY(update_replica(run, project, name, spec->read([&](schema::InstanceSpec::Reader s) {
-    return nlohmann::json{{"architecture", text(s.getArchitecture())},
-                          {"description", text(s.getDescription())},
-                          {"profiles", to_vector(s.getProfiles())},
-                          {"config", config},
-                          {"devices", to_map(s.getDevices())}};
-  })));
+  TRY(set_replica_config(run, *spec, config));
   if (!starts) return {};
   auto start = change_to(project, "start");
   start.head = run.head_in(project);
-  return run.perform(role::instances, letter_to_instance{{project, name}, start});
+  return run.perform(role::instances, letter_to_instance{{project, name}, start}).map_error([](const error& why) {
+    return error{why.code, "It has failed over, but did not start: " + why.message};
+  });
 }
 
-std::vector<to_instance> replicas_of(const job_run& run, const std::string& patterns) {
+std::vector<to_instance> replicas_of(const job_run& run, const std::string& patterns, bool also_promoted = false) {
   std::vector<to_instance> out;
   each_own_instance(run.with.db.read(), "", [&](auto&, schema::InstanceSpec::Reader spec) {
     auto name = text(spec.getName());
     bool has_suffix = run.setting("source.address").empty() && name.ends_with(member_replica_suffix);
     auto original = name.substr(0, name.size() - (has_suffix ? member_replica_suffix.size() : 0));
-    if (is_replica_of_job(spec, run.job.name) && matches_names(patterns, original))
+    bool is_promoted = also_promoted && get(to_map(spec.getConfig()), failed_over_key) == run.job.name;
+    if ((is_promoted || is_replica_of_job(spec, run.job.name)) && matches_names(patterns, original))
       out.push_back({text(spec.getProject()), name});
   });
   return out;
+}
+
+outcome<void> check_have_replicas(const job_run& run, std::vector<std::string> names) {
+  std::erase_if(names, [&](auto& one) {
+    return one.find_first_of("!*?[") != std::string::npos || !replicas_of(run, one, true).empty();
+  });
+  if (names.empty()) return {};
+  return fail(fault::not_found, "The job has no such replica: " + joined(names, ", ") + ". Nothing has failed over");
 }
 
 /// Refuses a failover after which a renamed instance would run twice. `sources`: their origins, by the keys of their
@@ -408,7 +474,9 @@ outcome<void> run_replication(job_run& run) {
 }
 
 outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePost>& request) {
-  auto replicas = replicas_of(run, request.read([](auto post) { return joined(to_vector(post.getInstances()), ","); }));
+  auto named = request.read([](auto post) { return to_vector(post.getInstances()); });
+  TRY(check_have_replicas(run, named));
+  auto replicas = replicas_of(run, joined(named, ","));
   if (replicas.empty()) return fail(fault::not_found, "The job has no such replica");
   auto staying = replicas_of(run, "");
   std::erase_if(staying, [&](auto& one) {
@@ -421,12 +489,11 @@ outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePos
   std::vector<source_instance> sources;
   if (!is_forced) {
     auto source = replication_source::connect(run);
-    if (source || source.error().code != fault::unavailable) sources = TRY(work.emplace(run, TRY(source)).selected());
+    if (source || source.error().code != fault::unavailable)
+      sources = TRY(work.emplace(run, TRY(source)).selected(replicas));
   }
-  config_map origins;
-  for (auto& one : sources)
-    origins[in_project(one.project, work->replica_name(one))] = source_instance_origin(one.shown);
-  TRY(check_none_renamed(run, replicas, origins));
+  TRY(check_none_renamed(run, replicas, work ? work->origins() : config_map{}));
+  if (work) TRY(work->check_no_other_users(replicas));
   // Instances may share a volume, so all sources are stopped and replicated before any replica is promoted.
   std::vector<ready_replica> ready;
   for (auto& replica : replicas) {
@@ -451,11 +518,13 @@ outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePos
   };
   while (std::erase_if(ready, must_stay) > 0) continue;
   auto results = nlohmann::json::array();
+  std::vector<std::string> promoted;
   for (auto& [replica, stopped_source, is_source_protected] : ready) {
     auto done = promote_replica(run, replica.project, replica.name);
     run.note("Instance " + in_project(replica.project, replica.name), done);
     auto spec = own_instance(run.with.db.read(), in_project(replica.project, replica.name));
     if (!done || !spec) continue;
+    promoted.push_back(in_project(replica.project, replica.name));
     results.push_back({{"project", replica.project},
                        {"name", replica.name},
                        {"source_stopped", stopped_source != nullptr},
@@ -463,7 +532,9 @@ outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePos
                        {"data_from", config_of_replica(*spec)[replica_time_key]}});
   }
   run.context.metadata["failed_over"] = dump_json(results);
-  return run.result();
+  auto done = run.result();
+  if (!done && !promoted.empty()) done.error().message += ". These have failed over: " + joined(promoted, ", ");
+  return done;
 }
 
 } // namespace troupe

@@ -1,5 +1,6 @@
 """Replication jobs between two servers: `near` is the source, and `far` the standby."""
 
+import os
 import random
 import signal
 import unittest
@@ -170,6 +171,44 @@ class Replication(Pair):
         self.near.lxc("query", "-X", "PATCH", f"/1.0/instances/{names[1]}", "-d", '{"ephemeral": false}')
         self.assertEqual(self.fail_over().count("no data was lost"), 2)
         self.assertEqual([(self.near.status(name), self.far.exec(name, "cat", "/data/table").stdout) for name in names], [("Stopped", "last\n")] * 2)
+
+    def refused_failover(self, *words):
+        return self.far.troupe("replication-job", "failover", "standby", *words, check=False).stderr
+
+    def test_a_failover_looks_beyond_the_selection(self):
+        for daemon in self.daemons:
+            self.addCleanup(daemon.lxc, "storage", "volume", "delete", "default", "wide", check=False)
+        name, other = self.stopped("chosen"), self.stopped("other")
+        self.attach_new_volume(name, "wide", "first")
+        self.near.lxc("storage", "volume", "attach", "default", "wide", other, "/data")
+        for each in (name, other):
+            self.near.turn("start", each)
+        self.job("chosen-*")
+        self.replicate()
+        self.far.troupe("replication-job", "set", "standby", "instances=nothing-*")
+        self.assertIn(f"no such replica: {other}, typo", self.refused_failover(name, other, "typo"))
+        self.assertIn(f"{other} would go on using the volume wide", self.refused_failover(name))
+        self.near.exec(name, "sh", "-c", "echo last >/data/file")
+        self.near.turn("stop", other, force=True)
+        self.assertIn("no data was lost", self.fail_over())
+        self.assertEqual((self.near.status(name), self.far.exec(name, "cat", "/data/file").stdout), ("Stopped", "last\n"))
+
+    def test_the_repeat_of_a_cancelled_failover_starts_the_replica(self):
+        name = self.stopped("again")
+        self.near.turn("start", name)
+        self.job("again-*")
+        self.replicate()
+        init = self.near.get(f"/1.0/instances/{name}/state")["pid"]
+        os.kill(init, signal.SIGSTOP)
+        url = self.far.request("POST", "/1.0/replication-jobs/standby/state", {"action": "failover"})[1]["operation"]
+        eventually(lambda: "Stopping instance" in str(self.near.get("/1.0/operations?recursion=1").get("running")), "the stop")
+        self.far.request("DELETE", url)
+        self.assertEqual(self.far.get(url + "/wait")["status"], "Cancelled")
+        os.kill(init, signal.SIGKILL)
+        eventually(lambda: self.near.status(name) == "Stopped", "its end")
+        self.replicate()
+        self.fail_over()
+        self.assertEqual(self.far.status(name), "Running")
 
     def test_force_separates_instances_that_share_a_volume(self):
         for daemon in self.daemons:
