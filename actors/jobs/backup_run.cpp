@@ -177,25 +177,54 @@ bool has_changed_since(const snapshot& records, const std::string& entity, int64
   });
 }
 
+/// An instance or volume as the run has selected it.
+struct selected_item {
+  table where;
+  std::string key, origin = {};
+
+  std::string origin_at(const snapshot& records, const std::string& at) const {
+    auto bytes = records.get(where, at);
+    if (!bytes) return {};
+    if (where == table::custom_volumes) return backup_origin(volume_record::from_bytes(*bytes));
+    return std::to_string(spec_record::from_bytes(*bytes).read([](auto s) { return s.getId(); }));
+  }
+
+  /// Follows a rename. The key of one that was deleted stays.
+  std::string current_key(const snapshot& records) const {
+    if (origin_at(records, key) == origin) return key;
+    for (auto& other : keys_of(records, where))
+      if (origin_at(records, other) == origin) return other;
+    return key;
+  }
+};
+
+std::vector<selected_item> selected_items(const snapshot& records, const backup_selection& selected) {
+  std::vector<selected_item> out;
+  for (auto where : {table::instances, table::custom_volumes})
+    for (auto& key : where == table::instances ? selected.instances : selected.volumes) out.push_back({where, key});
+  for (auto& one : out) one.origin = one.origin_at(records, one.key);
+  return out;
+}
+
 /// Returns how many are stored.
-size_t store_selected(job_run& run, const job_step& step, const backup_selection& selected) {
+size_t store_selected(job_run& run, const job_step& step, const std::vector<selected_item>& selected) {
   auto earlier = stored_before_restart(run);
-  std::vector<job_task> items;
   size_t number = 0, stored = 0;
-  auto store_one = [&](const std::string& key, bool is_instance) {
-    auto title = (is_instance ? "Instance " : "Storage volume ") + key;
-    run.show(title + " (" + std::to_string(++number) + " of " + std::to_string(items.size()) + ')');
+  auto store_one = [&](const selected_item& item) {
+    bool is_instance = item.where == table::instances;
+    auto key = item.current_key(run.with.db.read()), title = (is_instance ? "Instance " : "Storage volume ") + key;
+    run.show(title + " (" + std::to_string(++number) + " of " + std::to_string(selected.size()) + ')');
     auto before = earlier.find((is_instance ? "instance/" : "storage-volume/") + key);
     bool is_stored = before != earlier.end() && !has_changed_since(run.with.db.read(), before->first, before->second);
     auto done = is_stored ? outcome<void>{} : back_up_one(run, key, is_instance);
     stored += done ? 1 : 0;
     // One that has moved to another member meanwhile is a failure, because that member's run may have missed it too.
-    if (run.with.db.read().get(is_instance ? table::instances : table::custom_volumes, key)) run.note(title, done);
+    if (auto records = run.with.db.read(); records.get(item.where, item.current_key(records))) run.note(title, done);
   };
-  for (bool is_instance : {true, false})
-    for (auto& key : is_instance ? selected.instances : selected.volumes)
-      items.push_back({std::bind_front(store_one, key, is_instance)});
-  run.for_each(step, "backups", items);
+  std::vector<job_task> tasks;
+  tasks.reserve(selected.size());
+  for (auto& one : selected) tasks.push_back({std::bind_front(store_one, one)});
+  run.for_each(step, "backups", tasks);
   return stored;
 }
 
@@ -251,11 +280,11 @@ restic_repository repository_of(const job_run& run) {
 
 outcome<void> run_backups(job_run& run) {
   auto selected = select_for_backup(run.with.db.read(), run.job);
-  auto total = selected.instances.size() + selected.volumes.size();
+  auto items = selected_items(run.with.db.read(), selected);
   bool with_configuration = stores_configuration(run);
   run.context.metadata["stored"] = "0";
   run.note("The selection", selected.completeness);
-  if (total == 0 && !with_configuration) return run.result();
+  if (items.empty() && !with_configuration) return run.result();
   const job_step open{"repository", "Open the repository"}, store{"store", "Store the instances and volumes"},
       configuration{"configuration", "Store the configuration"}, retention{"retention", "Remove old backups"};
   auto& job = run.context;
@@ -263,7 +292,7 @@ outcome<void> run_backups(job_run& run) {
                               : std::vector{open, store, retention});
   TRY(job.step(open, [&] { return prepare_repository(run); }));
   TRY(job.blocking([&] { return keep_digests_of(run, selected); }));
-  job.metadata["stored"] = std::to_string(store_selected(run, store, selected));
+  job.metadata["stored"] = std::to_string(store_selected(run, store, items));
   if (job.is_cancelled()) return run.result();
   if (with_configuration)
     run.note("The configuration", job.step(configuration, [&] { return store_configuration(run); }));

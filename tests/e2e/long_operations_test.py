@@ -1,5 +1,6 @@
 """Long work: a job that is resumed, repeated and cancelled, and urgent work beside exports that nobody reads."""
 
+import fcntl
 import io
 import json
 import os
@@ -60,6 +61,24 @@ class LongOperations(DaemonTest):
         self.daemon.start()
         self.assertEqual(self.daemon.get(f"{url}/wait")["err"], "")
         self.assertEqual(sorted(one["name"] for one in job.backups()), ["a", "a", "b"])
+
+    def test_a_run_stores_what_is_renamed_before_its_turn(self):
+        old, new = self.daemon.name("old"), self.daemon.name("new")
+        self.daemon.lxc("init", "--empty", old)
+        self.must("POST", VOLUMES, {"name": "old"})
+        job = BackupJob(self.daemon, "renamed", {"instances": "*", "volumes": "*"})
+        self.addCleanup(job.delete)
+        os.mkdir(job.repository)
+        with open(f"{job.repository}/creation.lock", "w") as lock:  # the run waits for it after its selection
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            url = self.daemon.request("POST", f"{job.url}/state", {"action": "run"})[1]["operation"]
+            eventually(lambda: self.daemon.get(f"{url}?recursion=1").get("steps"), "its first step")
+            self.daemon.lxc("rename", old, new)
+            self.addCleanup(self.daemon.delete, new)
+            self.must("POST", f"{VOLUMES}/old", {"name": "new"})
+            self.addCleanup(self.must, "DELETE", f"{VOLUMES}/new")
+        self.assertEqual(self.daemon.get(f"{url}/wait")["err"], "")
+        self.assertCountEqual([one["name"] for one in job.backups()], ["new", new])
 
     def test_the_key_of_a_run_holds_through_any_project(self):
         self.add_volume("a", 10)
