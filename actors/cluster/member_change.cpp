@@ -3,6 +3,7 @@
 #include "actors/cluster/addresses.hpp"
 #include "actors/cluster/membership.hpp"
 #include "actors/records/image_holders.hpp"
+#include "actors/records/job_records.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
@@ -176,6 +177,7 @@ outcome<batch> plan_member_rename(const snapshot& records, const header& head, c
   batch out{{}, {}, {member_event(head, to, "cluster-member-renamed", {{"old_name", name}})}};
   mark_roster(out, records);
   change_member(out, *member, [&](schema::MemberSpec::Builder m) { m.setName(to); });
+  rename_member_in_jobs(out, records, name, to);
   return out;
 }
 

@@ -6,6 +6,7 @@
 #include "actors/config/device_options.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/migrating_disks.hpp"
+#include "actors/records/job_records.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/lost_member.hpp"
@@ -25,12 +26,19 @@ bool is_shown_running(const snapshot& records, schema::InstanceSpec::Reader inst
   return state == instance_state::RUNNING || state == instance_state::FROZEN;
 }
 
+bool belongs_to_job(const snapshot& records, const config_map& config) {
+  auto replicates = std::string{get(config, replica_job_key)};
+  return config.contains(verification_key) || (!replicates.empty() && find_job(records, "replication_job", replicates));
+}
+
 std::pair<move_action, std::string> evacuation_action(const snapshot& records, schema::InstanceSpec::Reader instance,
                                                       const std::string& asked) {
   auto effective = expand(records, instance);
   std::string mode{asked.empty() ? get(effective.config, "cluster.evacuate", "auto") : asked};
   auto reason = (asked.empty() ? "cluster.evacuate is " : "The requested action is ") + mode;
   if (mode == "stop") return {move_action::stop, reason};
+  if (asked.empty() && belongs_to_job(records, effective.config))
+    return {move_action::stop, "A job of this member has created it"};
   auto disks = disks_for_member(records, instance);
   bool is_live = mode != "migrate" && disks && (disks->empty() || is_shown_running(records, instance));
   auto goes_along = [](auto& entry) {

@@ -59,6 +59,9 @@ outcome<void> boot_restored(job_run& run, const std::string& name, bool is_vm) {
   TRY(run.perform(role::instances, letter_to_instance{{"default", name}, start}));
   auto is_late = fiber::current()->alarm(is_vm ? vm_boot_patience : container_trial);
   TRY(run.context.wait([&] { return stopped->is_complete() || answered->is_complete() || *is_late; }));
+  if (auto self = find_member(run.with.db.read(), run.context.self());
+      stopped->is_complete() && self && is_evacuated(*self))
+    return fail(fault::wrong_state, "The cluster member was evacuated during the boot");
   if (stopped->is_complete()) return fail(fault::backend_failed, "The restored instance stopped during its boot");
   if (is_vm && !answered->is_complete()) return fail(fault::timed_out, "The agent of the restored VM did not start");
   return {};

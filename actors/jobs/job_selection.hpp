@@ -28,7 +28,7 @@ struct backup_selection {
 backup_selection select_for_backup(const snapshot& records, const job_record& job);
 
 /// An instance that a verification has restored. It is in the project default.
-inline constexpr const char *verification_prefix = "verify-", *verification_key = "user.troupe.verification";
+inline constexpr const char* verification_prefix = "verify-";
 bool is_verification(schema::InstanceSpec::Reader instance);
 
 } // namespace troupe

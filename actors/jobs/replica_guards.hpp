@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/records/instance_records.hpp"
+#include "actors/records/job_records.hpp"
 #include "actors/records/volume_records.hpp"
 
 #include <nlohmann/json.hpp>
@@ -9,7 +10,6 @@ namespace troupe {
 
 // Decides whether a replication job may overwrite an instance or volume. `source` is as the source server shows it.
 
-inline constexpr const char* replica_job_key = "user.troupe.replica.job";
 inline constexpr const char* replica_time_key = "user.troupe.replica.updated_at";
 /// The origin of its data. Replicas of release 1.0.39 and earlier get this key and the next in their next run.
 inline constexpr const char* replica_origin_key = "user.troupe.replica.origin";

@@ -1,5 +1,6 @@
 #include "actors/records/job_records.hpp"
 
+#include "actors/records/member_parts.hpp"
 #include "persist/tables.hpp"
 
 namespace troupe {
@@ -32,6 +33,17 @@ std::vector<job_record> all_jobs(const snapshot& records) {
 
 condition job_unchanged(const snapshot& records, const job_record& job) {
   return unchanged(records, table_of_jobs(job.kind->type), job.name);
+}
+
+void rename_member_in_jobs(batch& into, const snapshot& records, const std::string& from, const std::string& to) {
+  for (auto& job : all_jobs(records)) {
+    if (get(job.config, "member") != from) continue;
+    job.config["member"] = to;
+    auto where = table_of_jobs(job.kind->type);
+    into.conditions.push_back(job_unchanged(records, job));
+    into.writes.push_back(
+        put(where, job.name, with_config(*load<schema::JobSpec>(records, where, job.name), job.config)));
+  }
 }
 
 std::string job_state_prefix(const resource_kind& kind, const std::string& name) {

@@ -21,12 +21,18 @@ struct job_record {
 };
 using job_state = message<schema::JobState>;
 
+/// Config keys with the name of the job that has created the instance. The job looks for it only on its own member.
+inline constexpr const char *replica_job_key = "user.troupe.replica.job",
+                            *verification_key = "user.troupe.verification";
+
 bool is_job_table(table where);
 /// `type`: "backup_job" or "replication_job".
 outcome<job_record> find_job(const snapshot& records, std::string_view type, const std::string& name);
 std::vector<job_record> all_jobs(const snapshot& records);
 /// The guard of a write that must not outlive the job.
 condition job_unchanged(const snapshot& records, const job_record& job);
+/// Updates the jobs whose key `member` names a cluster member that is renamed.
+void rename_member_in_jobs(batch& into, const snapshot& records, const std::string& from, const std::string& to);
 
 /// What the keys of all of the job's states start with.
 std::string job_state_prefix(const resource_kind& kind, const std::string& name);

@@ -43,7 +43,11 @@ class Jobs(ClusterTest):
     def test_3_a_member_takes_over_from_replicas(self):
         first, _, third = self.cluster[0], self.cluster[1], self.cluster[2]
         first.troupe("replication-job", "create", "standby", "member=m2")
+        first.lxc("cluster", "rename", "m2", "renamed")
         first.troupe("replication-job", "run", "standby")
+        first.lxc("cluster", "rename", "renamed", "m2")
+        evacuation = first.troupe("cluster", "evacuate", "m2", "--dry-run").stdout
+        self.assertEqual((self.names[1] in evacuation, "-replica" in evacuation), (True, False))
         replicas = {name: member for name, member in first.locations().items() if name.endswith("-replica")}
         self.assertEqual(replicas, {f"{self.names[0]}-replica": "m2", f"{self.names[2]}-replica": "m2"})
         first.lxc("file", "push", "-", f"{self.names[0]}/root/file", stdin="last")
