@@ -73,9 +73,13 @@ outcome<void> task::watch() {
                        });
 }
 
+std::string task::follow_command() const {
+  return "troupe operation follow " + on_.prefix() + path_.substr(path_.rfind('/') + 1);
+}
+
 tl::unexpected<error> task::give_up() {
   stop_->let_go();
-  auto follow = "troupe operation follow " + on_.prefix() + path_.substr(path_.rfind('/') + 1);
+  auto follow = follow_command();
   auto goes_on = "Interrupted. The operation continues on the server: " + follow;
   auto looked = on_.at.http().send({.target = path_ + "?recursion=1", .timeout_ms = farewell_ms});
   if (!looked)
@@ -110,8 +114,7 @@ outcome<json> task::await_restart() {
     TRY(stop_->wait(-1, 0, reconnect_ms));
     auto here = on_.at.until(*stop_);
     if (auto reply = here.http().send({.target = path_}); reply && reply->status != unavailable) return here.get(path_);
-    if (std::chrono::steady_clock::now() >= deadline)
-      return fail(fault::timed_out, "The daemon is still down. It resumes the operation when it starts: " + path_);
+    if (std::chrono::steady_clock::now() >= deadline) return fail(fault::timed_out, "The daemon is still down");
   }
 }
 
@@ -127,6 +130,9 @@ outcome<json> task::finish_across_restarts() {
 
 outcome<json> task::result_of(outcome<json> operation) {
   if (!operation && operation.error().code == fault::cancelled) return give_up();
+  if (!operation && operation.error().code != fault::not_found)
+    operation.error().message +=
+        ". The operation may continue, also after a restart of the daemon: " + follow_command();
   if (!operation) return operation;
   if (!operation->is_object()) return fail(fault::backend_failed, "The server's operation is not a JSON object");
   auto code = operation->value("status_code", 0);

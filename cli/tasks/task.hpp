@@ -29,6 +29,7 @@ private:
   outcome<nlohmann::json> await_end();
   outcome<nlohmann::json> await_restart();
   outcome<nlohmann::json> result_of(outcome<nlohmann::json> operation);
+  std::string follow_command() const;
   tl::unexpected<error> give_up();
 
   remote on_; // whose calls no signal ends: they say what became of it

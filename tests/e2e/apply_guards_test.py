@@ -103,7 +103,7 @@ class ApplyGuards(RolesTest):
         document = {**volumes(word, word), "instances": [instance],
                     "profiles": [{"name": word, "devices": {"data": {"type": "disk", "pool": "default", "source": word, "path": "/data"}}}]}
         self.must("POST", "/internal/faults", {"arm": "apply.document/apply.record/begun=kill"})
-        self.apply(document, check=False)
+        self.assertIn("troupe operation follow", self.apply(document, check=False).stderr)
         self.daemon.process.wait(COMMAND_SECONDS)
         return name
 
