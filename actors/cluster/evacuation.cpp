@@ -55,15 +55,26 @@ outcome<void> bring_back(job_context& job, const planned_move& one) {
 }
 
 outcome<void> restore_instance(job_context& job, const planned_move& one) {
+  auto status = one.spec.read([&](auto s) { return shown_status_of(job.records(), s); });
+  bool did_not_start = job.records().get(table::meta, evacuation_note(one.spec)) == "true" && !one.to.empty() &&
+                       status.read([](auto s) { return s.getStartError().size() > 0; });
   TRY(bring_back(job, one));
+  if (did_not_start) TRY(start_after_move(job, one.key));
   return job.commit({{}, {erase(table::meta, evacuation_note(one.spec))}});
 }
 
 outcome<void> for_each_planned(job_context& job, const char* title, const move_plan& plan,
                                outcome<void> (*act)(job_context&, const planned_move&)) {
+  auto act_by_id = [&](planned_move one) -> outcome<void> { // it may have been renamed since the plan
+    auto spec = instance_with_id(job.records(), one.spec.read([](auto s) { return s.getId(); }), one.key);
+    if (!spec) return {};
+    one.spec = *spec;
+    one.key = plan_for(job.records(), *spec).key;
+    return act(job, one);
+  };
   std::vector<resource_task> tasks;
   tasks.reserve(plan.size());
-  for (auto& one : plan) tasks.push_back({one.key, [&] { return act(job, one); }, one.needs_own_id_range});
+  for (auto& one : plan) tasks.push_back({one.key, [&] { return act_by_id(one); }, one.needs_own_id_range});
   return job.step({"instances", title}, [&] {
     return run_tasks(job, "instances", tasks, evacuation_width,
                      "Some instances could not be migrated, stopped or started");

@@ -1,6 +1,7 @@
 #include "actors/cluster/member_work.hpp"
 
 #include "actors/messaging/commit.hpp"
+#include "actors/records/move_records.hpp"
 #include "messages/release.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
@@ -16,16 +17,20 @@ outcome<void> run_tasks(job_context& job, const char* unit, const std::vector<re
                         const std::string& failure) {
   std::vector<std::string> failed;
   std::set<fault> codes;
-  auto run = [&](const resource_task& task) {
+  auto run = [&](const resource_task& task, const std::optional<spec_record>& instance) {
     auto done = task.run();
-    if (done || !(job.records().get(table::instances, task.key) || job.records().get(table::custom_volumes, task.key)))
+    if (done) return;
+    if (instance ? !instance_with_id(job.records(), instance->read([](auto s) { return s.getId(); }), task.key)
+                 : !job.records().get(table::custom_volumes, task.key))
       return;
     failed.push_back(task.key + ": " + done.error().message);
     codes.insert(done.error().code);
   };
   std::vector<job_task> all;
   all.reserve(tasks.size());
-  for (auto& task : tasks) all.push_back({[&] { run(task); }, task.alone});
+  for (auto& task : tasks)
+    all.push_back({std::bind_front(run, task, load<schema::InstanceSpec>(job.records(), table::instances, task.key)),
+                   task.alone});
   TRY(job.for_each(unit, all, width));
   if (failed.empty()) return {};
   if (job.is_cancelled()) return job_cancelled();

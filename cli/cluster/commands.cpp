@@ -53,6 +53,7 @@ constexpr argument evacuate_arguments[] = {arg::member,
 constexpr argument restore_arguments[] = {
     {"MEMBER", positional, "evacuated member: name, or REMOTE:NAME"},
     {"--file", text, "instead of a member, restore the cluster of this server from a backup"},
+    {"--action", text, "skip: make the member available, and leave the instances as they are", "", "skip"},
     arg::dry_run,
     arg::yes,
     {"--force", flag, "no effect: `lxc` needs it to skip its question"}};

@@ -94,6 +94,7 @@ outcome<void> run_cluster_backup(const invocation& call) {
 outcome<void> run_cluster_restore(const invocation& call) {
   if (call.flag("MEMBER") == call.flag("--file"))
     return call.misuse("Specify either an evacuated MEMBER, or a backup with --file");
+  if (call.flag("--file") && call.flag("--action")) return call.misuse("--action needs a MEMBER");
   if (call.flag("--file")) return restore_from_file(call, call.text("--file"));
   auto done = restore_member(TRY(find_typed(member_kind, call, call.text("MEMBER"))), call);
   if (!done && done.error().code == fault::not_found && ::access(call.text("MEMBER").c_str(), R_OK) == 0)

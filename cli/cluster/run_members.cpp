@@ -84,7 +84,7 @@ outcome<void> evacuate_member(const resource& member, const invocation& call) {
 }
 
 outcome<void> restore_member(const resource& member, const invocation& call) {
-  return run_member_job(member, call, "Restoring", "/state", {{"action", "restore"}});
+  return run_member_job(member, call, "Restoring", "/state", {{"action", "restore"}, {"mode", call.text("--action")}});
 }
 
 outcome<void> fail_over_member(const resource& member, const invocation& call) {

@@ -225,6 +225,17 @@ class Moves(ClusterTest):
         self.restart_when_killed(self.m2)
         self.assertEqual((self.shown(), self.m1.members()["m2"]["status"]), (before, "Online"))
 
+    def test_a_restore_starts_what_did_not_start_elsewhere(self):
+        self.m2.host.ip("link add onlyhere up type bridge")
+        self.addCleanup(self.m2.host.ip, "link delete onlyhere")
+        self.m1.create(self.name, "m2", start=True, config={**QUICK_STOP, "cluster.evacuate": "migrate"}, devices={"eth0": {"type": "nic", "nictype": "bridged", "parent": "onlyhere"}})
+        self.refused(self.m1, "cluster", "evacuate", "--force", "m2", saying="did not start")
+        self.m1.troupe("cluster", "restore", "m2")
+        self.assertEqual(self.shown(), {self.name: ("m2", "Running")})
+        self.m1.troupe("cluster", "evacuate", "m2", "--action", "stop")
+        self.m1.troupe("cluster", "restore", "m2", "--action", "skip")
+        self.assertEqual((self.shown(), self.m1.members()["m2"]["status"]), ({self.name: ("m2", "Stopped")}, "Online"))
+
     def test_a_restore_repeats_a_move_that_its_own_crash_has_broken(self):
         """The source is paused, so the broken move has not ended yet when the restore is resumed."""
         self.m1.create(self.name, "m2")

@@ -1,5 +1,6 @@
 #include "tests/sim/scripted_cases.hpp"
 
+#include "actors/records/move_records.hpp"
 #include "runtime/base/io.hpp"
 #include "tests/sim/ceph.hpp"
 #include "tests/sim/network.hpp"
@@ -84,11 +85,33 @@ void late_move_takes_nothing_after_failover() {
   must_call(target, {"DELETE", url});
 }
 
+// A restore moves four instances at a time, so the last one waits long enough.
+void restore_follows_a_rename() {
+  auto &other = host_number(1), &member = host_number(3);
+  const std::string instances = "/1.0/instances", state = "/1.0/cluster/members/" + member.name + "/state";
+  for (int number = 1; number <= 20; ++number)
+    must_call(member,
+              {"POST", instances + "?target=" + member.name, empty_instance('e' + std::to_string(number), local_pool)});
+  must_call(other, {"POST", instances + "?target=" + other.name, empty_instance("unrelated", local_pool)});
+  must_call(member, {"POST", state, {{"action", "evacuate"}}});
+  auto restore = begin_operation(member, {"POST", state, {{"action", "restore"}}});
+  wait_until([] { return !all_moves(records_of(host_number(3))).empty(); }, 10s);
+  must_call(other, {"POST", instances + "/e20", {{"name", "renamed"}}});
+  must_call(other, {"POST", instances + "/unrelated", {{"name", "e20"}}});
+  await_end(member, restore);
+  auto location_of = [&](const char* path) {
+    return must_call(member, {"GET", instances + path}).value("location", "");
+  };
+  require(location_of("/renamed") == member.name && location_of("/e20") == other.name,
+          "A restore has moved a namesake");
+}
+
 } // namespace
 
 void run_scripted_cases() {
   for (auto* run : {replaced_removal_erases_no_disk, acknowledged_start_survives_failover,
-                    late_move_takes_nothing_after_failover<1>, late_move_takes_nothing_after_failover<2>}) {
+                    late_move_takes_nothing_after_failover<1>, late_move_takes_nothing_after_failover<2>,
+                    restore_follows_a_rename}) {
     run();
     await_online(host_number(3), true);
     wait_for(10s); // for its lease
