@@ -167,6 +167,10 @@ private:
 
   outcome<void> discard_copy(const spec_record& spec) {
     auto why = result();
+    auto status = spec.read([&](auto s) { return shown_status_of(job_.records(), s); });
+    if (move_key(key_of_instance(spec)) != move_key(move_) || status.read([](auto s) { return s.getBootedAt() > 0; }))
+      return fail(why.error().code, why.error().message + "; the copy " + key_of_instance(spec) +
+                                        " stays on the source's member, because a client has renamed or started it");
     auto unprotect = request_for(job_, spec, [](request_builder to) { to.setAllowDeletion(); });
     static_cast<void>(call_member_and_wait(job_.with, owner_in(spec), unprotect));
     auto remove = request_for(job_, spec, [](request_builder to) { to.setDeleteInstance(); });

@@ -106,12 +106,28 @@ void restore_follows_a_rename() {
           "A restore has moved a namesake");
 }
 
+// The copy exists on the source's member before it moves, and the rename races with that move.
+void failed_copy_spares_what_was_renamed() {
+  auto& source = host_number(3);
+  must_call(source, {"POST", "/1.0/instances?target=" + source.name, empty_instance("original", local_pool)});
+  json copy{{"name", "copy"}, {"source", {{"type", "copy"}, {"source", "original"}}}};
+  for (int round = 0; round < 20; ++round) {
+    auto job = begin_operation(source, {"POST", "/1.0/instances?target=m1", copy});
+    while (!records_of(source).get(table::instances, "default/copy")) wait_for(100us);
+    bool is_renamed = call_to_end(source, {"POST", "/1.0/instances/copy", {{"name", "adopted"}}}).has_value();
+    auto ended = await_end(source, job);
+    must_call(source, {"DELETE", is_renamed ? "/1.0/instances/adopted" : "/1.0/instances/copy"});
+    if (ended.value("err", "").find("stays on the source's member") != std::string::npos) return;
+  }
+  require(false, "The rename of a copy never came before its move");
+}
+
 } // namespace
 
 void run_scripted_cases() {
   for (auto* run : {replaced_removal_erases_no_disk, acknowledged_start_survives_failover,
                     late_move_takes_nothing_after_failover<1>, late_move_takes_nothing_after_failover<2>,
-                    restore_follows_a_rename}) {
+                    restore_follows_a_rename, failed_copy_spares_what_was_renamed}) {
     run();
     await_online(host_number(3), true);
     wait_for(10s); // for its lease
