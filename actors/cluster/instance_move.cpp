@@ -78,10 +78,23 @@ public:
       m.setLive(false);
       m.setStarts(true);
     });
-    return store(next) ? run(transfers && resumptions < resumptions_max) : result();
+    if (!store(next)) return result();
+    transfers = transfers && resumptions < resumptions_max;
+    if (spec && stops_first() && (!transfers || job_.is_cancelled())) finish_stop(key_of_instance(*spec));
+    return run(transfers);
   }
 
 private:
+  // A guest that was asked to shut down before the restart counts as running, and would end after the move's start.
+  void finish_stop(const std::string& key) {
+    auto is_stop = [&](const operation_record& child) {
+      return child.read(
+          [&](auto op) { return view(op.getKind()) == "instance.stop" && view(op.getEntity()) == "instance/" + key; });
+    };
+    if (!is_running_here(job_.records(), key) || std::ranges::none_of(children_of_job(job_), is_stop)) return;
+    if (auto stopped = stop_for_move(job_, key); !stopped) failure_ = stopped.error();
+  }
+
   /// It may have been renamed between two phases.
   std::optional<spec_record> instance() const {
     return move_.read([&](schema::InstanceMove::Reader m) {
