@@ -53,7 +53,7 @@ RULES = [
     Rule(CPP, r'(?:\["\w+"\] = |\bjson(?: \w+(?: = )?)?)\{[a-z_][\w.:]*(?:\([^()]*\))?\}',
          "braces around one JSON value are an array for g++ and a copy for clang: write json::array({…})"),
     # These two read the errors of other servers and programs.
-    Rule(r"(?!actors/jobs/replication_run|gateway/migration/transfer_link)(?:actors|gateway)/" + CPP,
+    Rule(r"(?!actors/jobs/replicator|gateway/migration/transfer_link)(?:actors|gateway)/" + CPP,
          r"\.message(?:\.(?:find|starts_with|ends_with)\(| [!=]= )", "decide by an error's code, not by its text"),
     Rule(CPP, r"\b(?:TODO|FIXME|XXX|HACK)\b", "finish it, or say it in an issue"),
     Rule(r"(?!LICENSE)", r"(?<![\w.])/(?:work|home)/[a-z]+/", "no paths of one machine"),
