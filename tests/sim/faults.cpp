@@ -92,6 +92,7 @@ std::set<host*> affected_hosts;
 
 void crash_at_point(const std::string& point) {
   auto& on = current_host();
+  if (auto scripted = on.at_point.extract(point)) scripted.mapped()();
   if (on.points_until_kill > 0 && --on.points_until_kill == 0) kill_one_actor(on, "operation");
   bool is_armed = point == armed_point && affected_hosts.insert(&on).second;
   if (!is_armed && (on.points_until_crash == 0 || --on.points_until_crash > 0)) return;

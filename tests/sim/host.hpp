@@ -33,6 +33,7 @@ struct host {
   bool is_disk_full = false, drivers_fail = false, crashes_in_write = false;
   uint64_t actor_kills = 0;
   uint64_t points_until_crash = 0, points_until_kill = 0; // see runtime/test_points.hpp
+  std::map<std::string, std::function<void()>> at_point;  // each runs once
 
   pid_t start_process(const std::string& process_name, std::function<void()> at_exit);
   void end_process(pid_t pid);

@@ -58,14 +58,6 @@ void acknowledged_start_survives_failover() {
   require(runs == has_succeeded, "The result of a start disagrees with the instance's state after a failover");
 }
 
-bool is_sending(const host& at) {
-  auto records = records_of(at);
-  return std::ranges::any_of(keys_of(records, table::journal), [&](auto& id) {
-    auto record = load<schema::Operation>(records, table::operations, id);
-    return record->read([](auto op) { return view(op.getKind()) == "instance.depart"; });
-  });
-}
-
 // The failover chooses another member than `Target` for one of its values.
 template <size_t Target>
 void late_move_takes_nothing_after_failover() {
@@ -73,9 +65,8 @@ void late_move_takes_nothing_after_failover() {
   const std::string url = "/1.0/instances/moving";
   must_call(source, {"POST", "/1.0/instances?target=" + source.name, empty_instance("moving", shared_pool)});
   must_call(source, {"PUT", url + "/state", {{"action", "start"}}});
+  source.at_point["instance.depart/instance.depart/begun"] = [&] { source.running->paused_until = now() + 30s; };
   auto move = begin_operation(source, {"POST", url + "?target=" + target.name, {{"migration", true}}});
-  while (!is_sending(source)) wait_for(100us);
-  source.running->paused_until = now() + 30s;
   await_end(source, move);
   std::string location = must_call(target, {"GET", url}).at("location");
   for (auto* one : hosts())
