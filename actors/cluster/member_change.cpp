@@ -181,6 +181,10 @@ outcome<batch> plan_member_rename(const snapshot& records, const header& head, c
   return out;
 }
 
+condition not_leaving(std::string_view location) {
+  return absent(table::reports, report_key(location, table::meta, "leaving"));
+}
+
 outcome<batch> plan_member_removal(const snapshot& records, const header& head, const std::string& name, bool force) {
   auto member = member_named(records, name);
   if (!member) return tl::unexpected{member.error()};
@@ -197,6 +201,7 @@ outcome<batch> plan_member_removal(const snapshot& records, const header& head, 
   batch out{{}, {}, {member_event(head, name, "cluster-member-leaving")}};
   mark_roster(out, records);
   change_member(out, *member, [](schema::MemberSpec::Builder m) { m.setState(member_state::LEAVING); });
+  out.writes.push_back({table::reports, not_leaving(member->location()).key, "true"});
   if (!force || things_at(records, member->location()).empty()) return out;
   if (!member->online || is_shut_out(records, member->fingerprint)) TRY(check_survivors_have_moved(records, *member));
   if (is_shut_out(records, member->fingerprint)) {

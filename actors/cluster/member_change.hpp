@@ -29,6 +29,8 @@ outcome<batch> plan_member_rename(const snapshot& records, const header& head, c
 /// Marks the member as leaving; the leader does the rest. `force`: the records of what it has go, too.
 /// That takes two plans: the first one only shuts the member out.
 outcome<batch> plan_member_removal(const snapshot& records, const header& head, const std::string& name, bool force);
+/// Fails once the member at that location is leaving. Unlike one on its record, no other change disturbs it.
+condition not_leaving(std::string_view location);
 /// A step of this member's own life. fault::wrong_state if it cannot get there from where it is.
 outcome<batch> plan_own_state(const snapshot& records, const header& head, member_state to);
 

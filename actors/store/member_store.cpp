@@ -1,6 +1,7 @@
 #include "actors/store/member_store.hpp"
 
 #include "actors/cluster/backup_file.hpp"
+#include "actors/cluster/member_change.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/cluster_features.hpp"
@@ -100,6 +101,12 @@ outcome<std::unique_ptr<member_store>> member_store::make(services& with, ways_o
 
 void member_store::change(batch what, answer then) {
   if (auto known = check_known_to_all(with_.db.read(), what); !known) return then(tl::unexpected{known.error()});
+  // The leader collects a leaving member's events once, so those of a later change would be lost.
+  if (replication::needs_cluster(what) && std::ranges::count(what.writes, table::operations, &write::where) > 0) {
+    auto& stays = what.conditions.emplace_back(not_leaving(location_of_member(self_)));
+    if (with_.db.read().get(stays.where, stays.key))
+      return then(fail(fault::unavailable, "This member is leaving the cluster; use another one"));
+  }
   if (auto note = note_arrival(what)) {
     held_.push_back({*note, [](const outcome<committed>&) {}, cluster_view::clock::now()});
     then = [this, drop = drop_note(*note), then = std::move(then)](outcome<committed> done) {
