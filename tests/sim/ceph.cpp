@@ -21,6 +21,7 @@ struct simulated_osd {
   host* on;
   int number;
   bool has_been_up = false, is_in = true, has_copy = false;
+  std::map<const host*, bool> was_listed_down = {}; // when that host last asked
 };
 std::map<std::string, simulated_osd> all_osds; // by UUID
 
@@ -153,7 +154,10 @@ using sim::ask_monitors;
 outcome<std::map<std::string, osd_facts>> ceph_admin::osds() {
   TRY(ask_monitors(""));
   std::map<std::string, osd_facts> out;
-  for (auto& [uuid, osd] : all_osds) out[uuid] = {osd.number, sim::is_up(uuid), osd.has_been_up, osd.is_in};
+  for (auto& [uuid, osd] : all_osds) {
+    out[uuid] = {osd.number, sim::is_up(uuid), osd.has_been_up, osd.is_in};
+    osd.was_listed_down[&sim::current_host()] = !out[uuid].is_up;
+  }
   return out;
 }
 
@@ -176,10 +180,13 @@ outcome<void> ceph_admin::refill_osd(int number) { return sim::mark_osd(number, 
 
 outcome<void> ceph_admin::purge_osd(int number) {
   TRY(ask_monitors("osd purge " + std::to_string(number)));
-  std::erase_if(all_osds, [&](auto& one) {
-    sim::require(one.second.number != number || !sim::is_up(one.first), "Lost data: an OSD is purged while it runs");
-    return one.second.number == number;
-  });
+  auto osd = std::ranges::find(all_osds, number, [](auto& one) { return one.second.number; });
+  if (osd == all_osds.end()) return {};
+  // A host that was removed by force can boot between the check and the purge.
+  bool may_run = osd->second.was_listed_down[&sim::current_host()];
+  sim::require(!sim::is_up(osd->first) || (may_run && sim::copies_up({number}) > 0),
+               "Lost data: an OSD is purged while it runs");
+  all_osds.erase(osd);
   return {};
 }
 
