@@ -140,6 +140,8 @@ void cluster_management::remove_member(const std::string& name, bool force, cons
     });
   };
   if (!force || member->online) return remove({});
+  // The first of two commits shuts the member out, so it could not make the second itself.
+  if (is_self) return then(fail(fault::wrong_state, "This member counts as offline; remove it on another member"));
   if (auto plan = plan_member_removal(with.db.read(), *head, name, force); !plan && plan.error().code != fault::in_use)
     return then(tl::unexpected{plan.error()});
   auto rescued = [it = *this, member = *member, remove, then](const outcome<void>& result) {
