@@ -8,7 +8,10 @@
 #include "actors/instances/migrated_vm.hpp"
 #include "actors/instances/nic_upkeep.hpp"
 #include "actors/messaging/ask.hpp"
+#include "actors/messaging/cluster_view.hpp"
+#include "actors/messaging/readiness.hpp"
 #include "actors/messaging/warnings.hpp"
+#include "actors/operations/operation_record.hpp"
 #include "runtime/child.hpp"
 
 #include <algorithm>
@@ -225,6 +228,33 @@ void on_halt_timeout(const instance_ptr& me, const halt_timeout& late) {
                   {fault::timed_out, "Failed shutting down instance, status is \"Running\": it did not stop in time"});
 }
 
+namespace {
+
+// The commit of an interrupted start may be in the cluster's log, and arrive after its guest has been killed here.
+void repeat_start_if_committed(const instance_ptr& me) {
+  std::string start;
+  for (auto& record : advancing_operations(me->with.db.read()))
+    record.read([&](schema::Operation::Reader op) {
+      if (view(op.getKind()) == "instance.start" && view(op.getEntity()) == "instance/" + me->id()) start = op.getId();
+    });
+  if (start.empty()) return;
+  auto is_current = [&with = me->with] { return with.cluster->now().current; };
+  when_ready(me->self, me->with, is_current, [weak = std::weak_ptr{me}, start] {
+    auto alive = weak.lock();
+    if (!alive || alive->now != instance_state::STOPPED) return;
+    auto stored = load<schema::Operation>(alive->with.db.read(), table::operations, start);
+    if (!stored || state_of(*stored) != schema::Operation::State::SUCCEEDED) return;
+    set_gone_down(alive, true);
+    record_unasked(alive, "instance-shutdown");
+    ask<operation_record>(alive->self, handle_of(alive->self), change_to(alive->project, "start"),
+                          [id = alive->id()](const outcome<operation_record>& begun) {
+                            if (!begun) log().warn("Instance {} did not start again: {}", id, begun.error().message);
+                          });
+  });
+}
+
+} // namespace
+
 void restore(const instance_ptr& me, const status_record& recorded) {
   me->status = recorded;
   restore_life(*me, recorded);
@@ -266,6 +296,7 @@ void restore(const instance_ptr& me, const status_record& recorded) {
   me->status = status_now(me);
   if (state != instance_state::STARTING) record_unasked(me, "instance-shutdown"); // else it never ran
   clear_host(me);
+  if (state == instance_state::STARTING && is_clustered(me->with.db.read())) repeat_start_if_committed(me);
 }
 
 } // namespace troupe
