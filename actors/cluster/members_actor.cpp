@@ -119,7 +119,11 @@ void await_last_events(const members_ptr& me, member_id leaving) {
     look_after_members(me);
   }};
   call_member_by_rest(me->with, leaving, {"GET", "/1.0/operations/none"},
-                      [back = handle_of(me->self), go_on](const outcome<std::string>&) { post(back, go_on); });
+                      [back = handle_of(me->self), go_on](const outcome<std::string>& reply) {
+                        if (!reply && reply.error().code == fault::unavailable)
+                          log().warn("The last events of a leaving member may be missing: {}", reply.error().message);
+                        post(back, go_on);
+                      });
 }
 
 // A change that is refused is tried again at the next look.
