@@ -1,6 +1,7 @@
 """What an apply must not delete, record or show: the resources of others, unconfirmed deletions, and secrets."""
 
 import contextlib
+import functools
 import json
 import os
 import signal
@@ -173,6 +174,13 @@ class ApplyGuards(RolesTest):
         who = Identity(self.folder, "removed")
         self.trust(who)
         self.assertIn("no longer trusted", self.apply_during(who, lambda: self.must("DELETE", f"/1.0/certificates/{who.fingerprint}")))
+
+    def test_an_apply_ends_when_its_bearer_token_is_revoked(self):
+        self.group("members", ("project", "/1.0/projects/default", "operator"))
+        self.must("POST", f"{self.IDENTITIES}/bearer", {"name": "ci", "groups": ["members"]})
+        token = lambda verb: self.daemon.troupe("auth", "identity", "token", verb, "bearer/ci").stdout.strip()
+        with mock.patch.object(self, "call", functools.partial(self.call, headers={"Authorization": f"Bearer {token('issue')}"})):
+            self.assertIn("no longer trusted", self.apply_during(None, lambda: token("revoke")))
 
     def test_an_apply_ends_when_its_group_loses_a_permission(self):
         narrow = lambda: self.give("members", ("project", "/1.0/projects/default", "viewer"))
