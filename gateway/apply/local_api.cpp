@@ -3,6 +3,7 @@
 #include "actors/records/error_record.hpp"
 #include "gateway/http/http_exchange.hpp"
 #include "gateway/http/http_parser.hpp"
+#include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
