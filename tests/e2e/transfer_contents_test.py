@@ -200,6 +200,7 @@ class Contents(Pair):
             url = f"/1.0/instances/{name}"
             self.near.lxc("snapshot", name, "early")
             if what == "stop":
+                self.near.lxc("config", "device", "add", name, "eth0", "none")  # or its guest would write its DHCP lease
                 self.near.lxc("start", name)
             self.send(name, moves=what != "copy")
             for method, below, body in changes[what]:
