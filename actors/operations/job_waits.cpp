@@ -7,6 +7,8 @@
 #include "actors/records/event_cause.hpp"
 #include "messages/try.hpp"
 
+#include <caf/sec.hpp>
+
 namespace troupe {
 namespace {
 
