@@ -14,6 +14,9 @@
 namespace troupe::cloud {
 namespace {
 
+// Of table::counters. A job's own record is erased at its end, and so does not show that it has outdated a plan.
+constexpr const char* last_job_key = "last cloud job";
+
 // Root on one member is root on all, so one key pair serves all OVN's servers and clients. Nothing renews it.
 outcome<cloud_secrets> make_secrets() {
   constexpr long day = 24L * 3600, century = 36525 * day;
@@ -26,8 +29,9 @@ outcome<cloud_secrets> make_secrets() {
   return cloud_secrets{make_ceph_key(), make_ceph_key(), pair.certificate, pair.key};
 }
 
-outcome<void> store_spec(job_context& job, const planned_change& plan, const condition& job_unchanged) {
-  batch change{{{table::cloud, spec_key, plan.former_spec}, job_unchanged}, {put_record(plan.spec)}};
+outcome<void> store_spec(job_context& job, const planned_change& plan, const std::vector<condition>& no_other_job) {
+  batch change{no_other_job, {put_record(plan.spec)}};
+  change.conditions.push_back({table::cloud, spec_key, plan.former_spec});
   if (!plan.former_spec) change.writes.push_back(put_record(TRY(make_secrets())));
   if (change.writes.front().value == plan.former_spec) return {};
   auto done = job.commit(change);
@@ -43,7 +47,8 @@ outcome<operation_record> begin_job(job_context& asked, job_set& jobs, cloud_hos
   if (!request.replaces.empty())
     return fail(fault::invalid, "Only a plan takes \"replaces\"; remove that member first");
   auto& with = host.with;
-  auto job_unchanged = unchanged(with.db.read(), table::cloud, job_key);
+  std::vector no_other_job{unchanged(with.db.read(), table::counters, last_job_key),
+                           unchanged(with.db.read(), table::cloud, job_key)};
   if (auto running = running_job(host)) {
     auto operation = load<schema::Operation>(with.db.read(), table::operations, running->operation);
     if (operation && is_same_request(*running, request)) return *operation;
@@ -52,15 +57,15 @@ outcome<operation_record> begin_job(job_context& asked, job_set& jobs, cloud_hos
   }
   auto plan = TRY(asked.blocking([&] { return plan_change(host, request); }));
   if (!plan.found.problems.empty()) return fail(fault::invalid, joined(plan.found.problems, "; "));
-  TRY(store_spec(asked, plan, job_unchanged));
+  TRY(store_spec(asked, plan, no_other_job));
   fails_at_point("cloud.init/accepted");
   if (!plan.founder_name.empty()) TRY(host.found_cluster(asked, plan.founder_name, plan.founder_address));
   fails_at_point("cloud.init/founded");
   // The reply waits for the record, by which a repeated request finds this operation.
   awaited<outcome<operation_record>> begun;
-  auto run = [&host, record = plan.job, job_unchanged, begun](job_context& job) mutable -> outcome<void> {
+  auto run = [&host, record = plan.job, no_other_job, begun](job_context& job) mutable -> outcome<void> {
     record.operation = job.id();
-    auto stored = job.commit({{job_unchanged}, {put_record(record)}});
+    auto stored = job.commit({no_other_job, {put_record(record), {table::counters, last_job_key, job.id()}}});
     begun(job.operation());
     if (!stored && stored.error().code == fault::precondition)
       return fail(fault::busy, "Another member has started to change the cloud");
