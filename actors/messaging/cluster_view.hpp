@@ -31,6 +31,8 @@ public:
   virtual void call(member_id whom, member_request what, member_then then) = 0;
   virtual void call_by_rest(member_id whom, member_rest_request what,
                             std::function<void(outcome<std::string>)> then) = 0;
+  /// Asks that member for the number of its last own event.
+  virtual void count_events(member_id whom, const std::function<void(outcome<uint64_t>)>& then) = 0;
   /// Tells a member that it has been removed, if it can be reached.
   virtual void bid_farewell(const member_facts& gone, std::function<void()> then) = 0;
   /// The body of a GET, in a file without a name.

@@ -21,14 +21,13 @@ public:
   void send(member_id to, link_channel channel, std::string bytes) override;
   void call(member_id whom, member_request what, member_then then) override;
   void call_by_rest(member_id whom, member_rest_request what, std::function<void(outcome<std::string>)> then) override;
+  void count_events(member_id whom, const std::function<void(outcome<uint64_t>)>& then) override;
   void bid_farewell(const member_facts& gone, std::function<void()> then) override;
   void download(member_id whom, std::string target, std::function<void(outcome<unique_fd>)> then) override;
   void members_changed() override;
 
   /// To a server that is not a member of this cluster.
   void call_by_rest(member_way way, member_rest_request what, std::function<void(outcome<std::string>)> then);
-  /// Asks that member for the number of its last own event.
-  void count_events(member_id whom, const std::function<void(outcome<uint64_t>)>& then);
   /// Passes a client's request on, and the answer back.
   void forward(member_id whom, http_request& request, const std::shared_ptr<const header>& head,
                const responder& answer);

@@ -59,6 +59,7 @@ struct news_listener final : member_network {
   }
   void call(member_id, member_request, member_then) override {}
   void call_by_rest(member_id, member_rest_request, std::function<void(outcome<std::string>)>) override {}
+  void count_events(member_id, const std::function<void(outcome<uint64_t>)>&) override {}
   void bid_farewell(const member_facts&, std::function<void()>) override {}
   void download(member_id, std::string, std::function<void(outcome<unique_fd>)>) override {}
   void members_changed() override {}
