@@ -80,7 +80,7 @@ public:
     });
     if (!store(next)) return result();
     transfers = transfers && resumptions < resumptions_max;
-    if (spec && stops_first() && (!transfers || job_.is_cancelled())) finish_stop(key_of_instance(*spec));
+    if (spec && stops_guest() && (!transfers || job_.is_cancelled())) finish_stop(key_of_instance(*spec));
     return run(transfers);
   }
 
@@ -88,8 +88,9 @@ private:
   // A guest that was asked to shut down before the restart counts as running, and would end after the move's start.
   void finish_stop(const std::string& key) {
     auto is_stop = [&](const operation_record& child) {
+      const char* kind = stops_first() ? "instance.stop" : "instance.depart";
       return child.read(
-          [&](auto op) { return view(op.getKind()) == "instance.stop" && view(op.getEntity()) == "instance/" + key; });
+          [&](auto op) { return view(op.getKind()) == kind && view(op.getEntity()) == "instance/" + key; });
     };
     if (!is_running_here(job_.records(), key) || std::ranges::none_of(children_of_job(job_), is_stop)) return;
     if (auto stopped = stop_for_move(job_, key); !stopped) failure_ = stopped.error();
@@ -110,9 +111,11 @@ private:
   bool starts() const {
     return move_.read([](auto m) { return m.getStarts(); });
   }
+  bool stops_guest() const {
+    return phase() == move_phase::STOPPING && starts() && move_.read([](auto m) { return !m.getLive(); });
+  }
   bool stops_first() const {
-    return phase() == move_phase::STOPPING && starts() &&
-           move_.read([](auto m) { return !m.getLive() && !m.getStopsLate(); });
+    return stops_guest() && move_.read([](auto m) { return !m.getStopsLate(); });
   }
 
   void plan_steps() {
