@@ -87,6 +87,14 @@ log_entry from_library(const raft_entry& entry) {
           {static_cast<const char*>(entry.buf.base), entry.buf.len}};
 }
 
+// In its own reply, libraft 0.22.1 leaves the last index uninitialized.
+raft_message refusal_of_old_leader(uint64_t term, uint64_t rejected) {
+  return raft_message::make([&](schema::RaftMessage::Builder to) {
+    to.setTerm(term);
+    to.initAppended().setRejected(rejected);
+  });
+}
+
 } // namespace
 
 /// The library lets nobody vote who believes to have no vote, or to have a leader, however long ago that was heard of.
@@ -322,6 +330,9 @@ effects engine::receive(uint64_t now, uint64_t from, const raft_message& what) {
     std::optional<willing_voter> voter;
     if (message.isAskVote()) voter.emplace(library_->it, now);
     auto out = library_->step(now, event);
+    if (message.isAppend() && message.getTerm() < library_->it.current_term)
+      for (auto& said : out.said)
+        said.second = refusal_of_old_leader(library_->it.current_term, message.getAppend().getPrevious());
     if (out.install) out.install->state = to_string(message.getInstall().getState());
     return out;
   });
