@@ -1,5 +1,6 @@
 #include "gateway/cluster/member_links.hpp"
 
+#include <algorithm>
 #include <endian.h>
 
 namespace troupe {
@@ -24,7 +25,7 @@ static_assert(sizeof(frame_head) == 12);
 void member_links::send(member_id via, const link_message& what) {
   if (!*running_ || !client_.way_to(via)) return;
   auto& to = peers_[via];
-  if (auto on = to.sends_on.lock(); links_.contains(on)) return write(on, what);
+  if (auto on = to.sends_on.lock(); std::ranges::find(links_, on) != links_.end()) return write(on, what);
   if (!to.dialing && clock::now() - to.dialed_at < redial_pause) return;
   if (to.waiting.size() == waiting_messages) to.waiting.pop_front();
   to.waiting.push_back(what);
@@ -47,7 +48,7 @@ void member_links::dial(member_id whom) {
 void member_links::accept(member_id from, std::shared_ptr<websocket> socket) {
   if (!*running_) return socket->close();
   auto made = std::make_shared<link>(link{from, std::move(socket)});
-  links_.insert(made);
+  links_.push_back(made);
   peers_[from].sends_on = made;
   std::weak_ptr weak{made};
   made->socket->on_message([this, weak](const std::string& frame, bool) {
@@ -59,7 +60,7 @@ void member_links::accept(member_id from, std::shared_ptr<websocket> socket) {
     if (on) push(*on);
   });
   made->socket->on_close([this, weak] {
-    if (auto on = weak.lock()) links_.erase(on);
+    if (auto on = weak.lock()) std::erase(links_, on);
   });
   for (auto& what : std::exchange(peers_[from].waiting, {})) write(made, what);
   out_.opened(from);
@@ -102,12 +103,12 @@ void member_links::hear(const std::shared_ptr<link>& on, std::string_view frame)
 }
 
 void member_links::drop(const std::shared_ptr<link>& one) {
-  links_.erase(one);
+  std::erase(links_, one);
   one->socket->close();
 }
 
 void member_links::sweep() {
-  for (auto& one : std::set{links_})
+  for (auto& one : std::vector{links_})
     if (!*running_ || !client_.way_to(one->with) || clock::now() - one->moved_at > link_silence) drop(one);
 }
 

@@ -56,7 +56,7 @@ private:
   const services& with_;
   member_client& client_;
   const ways_out out_;
-  std::set<std::shared_ptr<link>> links_;
+  std::vector<std::shared_ptr<link>> links_;
   std::map<member_id, peer> peers_;
   std::shared_ptr<bool> running_ = std::make_shared<bool>(true);
 };
