@@ -3,19 +3,18 @@
 #include "actors/cluster/healing.hpp"
 #include "actors/cluster/health.hpp"
 #include "actors/cluster/invitations.hpp"
+#include "actors/cluster/last_events.hpp"
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/membership.hpp"
 #include "actors/cluster/moves.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/messaging/member_requests.hpp"
-#include "actors/messaging/readiness.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/cpu_model.hpp"
 #include "backends/instance/vm_accelerators.hpp"
 #include "messages/json_read.hpp"
 #include "messages/percent.hpp"
-#include "persist/origins.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <nlohmann/json.hpp>
@@ -113,41 +112,6 @@ void recheck_handovers(const members_ptr& me) {
              }});
 }
 
-void await_event(const members_ptr& me, member_id origin, uint64_t number, const std::function<bool(bool)>& is_over) {
-  auto& commits = me->with.ready->commits;
-  auto seen = commits.version();
-  if (is_over(counted_events(me->with.db.read(), origin) >= number)) return;
-  resume again{[weak = std::weak_ptr{me}, origin, number, is_over] {
-    if (auto alive = weak.lock()) await_event(alive, origin, number, is_over);
-  }};
-  commits.after_change(seen, [back = handle_of(me->self), again] { post(back, again); });
-}
-
-// Events bypass Raft, and a removed member cannot relay its last ones.
-void await_last_events(const members_ptr& me, member_id leaving) {
-  constexpr std::chrono::seconds patience{10};
-  auto has_ended = std::make_shared<bool>();
-  auto end = [weak = std::weak_ptr{me}, has_ended](const std::string& problem) {
-    auto alive = weak.lock();
-    if (std::exchange(*has_ended, true) || !alive) return;
-    if (!problem.empty()) log().warn("The last events of a leaving member may be missing: {}", problem);
-    alive->changing_duty = false;
-    look_after_members(alive);
-  };
-  auto counted = [me, leaving, end, has_ended](const outcome<uint64_t>& last) {
-    if (!last) return end(last.error().message);
-    await_event(me, leaving, *last, [end, has_ended](bool has_arrived) {
-      if (has_arrived) end("");
-      return *has_ended;
-    });
-  };
-  send_later(me->self, patience, resume{[end] { end("They have not arrived in time"); }});
-  if (auto network = me->with.cluster->network())
-    network->count_events(leaving, [back = handle_of(me->self), counted](const outcome<uint64_t>& last) {
-      post(back, resume{[counted, last] { counted(last); }});
-    });
-}
-
 // A change that is refused is tried again at the next look.
 void give_duties(const members_ptr& me, const snapshot& records, const cluster_view::standing& now) {
   if (me->changing_duty) return;
@@ -170,7 +134,12 @@ void give_duties(const members_ptr& me, const snapshot& records, const cluster_v
   auto [who, what] = *next;
   if (what == change_duty::kind::remove && (is_new_leader || has_just_answered(*me, who)) &&
       me->relayed.insert(who).second)
-    return await_last_events(me, who);
+    return await_last_events(me->self, me->with, who, [weak = std::weak_ptr{me}] {
+      if (auto alive = weak.lock()) {
+        alive->changing_duty = false;
+        look_after_members(alive);
+      }
+    });
   ask<void>(me->self, me->with.find(role::store), *next, [me](const outcome<void>&) {
     me->changing_duty = false;
     if (!me->handovers.empty()) recheck_handovers(me);

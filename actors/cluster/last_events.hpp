@@ -1,0 +1,13 @@
+#pragma once
+
+#include "actors/messaging/services.hpp"
+#include "actors/records/members.hpp"
+
+namespace troupe {
+
+/// Events bypass Raft, and a removed member cannot relay its last ones. Calls `then` once in that actor: when they have
+/// arrived, or after a warning in the log.
+void await_last_events(caf::event_based_actor* self, services& with, member_id leaving,
+                       const std::function<void()>& then);
+
+} // namespace troupe
