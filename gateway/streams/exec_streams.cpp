@@ -67,6 +67,15 @@ void exec_streams::cut() {
   for (auto& [name, socket] : open_) socket->close();
 }
 
+// The operation is acknowledged before its process exists.
+void exec_streams::after_start(const std::function<void()>& then) {
+  begun_ && !session_ && !moving_ && !finished_ ? awaiting_start_.push_back(then) : then();
+}
+
+void exec_streams::announce_start() {
+  for (auto& then : std::exchange(awaiting_start_, {})) with().io.post(std::move(then));
+}
+
 outcome<std::vector<std::string>> exec_streams::offer_seat(window_size size) {
   if (!session_ && !moving_) return fail(fault::wrong_state, "The command has not started yet");
   if (status_ || finished_) return fail(fault::wrong_state, "The command has ended");
@@ -87,6 +96,7 @@ void exec_streams::dismiss() {
 
 void exec_streams::let_go() {
   finished_ = true;
+  announce_start();
   ++seat_;
   watch_.reset();
   for (auto& pump : pumps_) pump->stop();
@@ -209,6 +219,7 @@ void exec_streams::begin(exec_session_ptr session) {
   }
   if (finished_) return;
   session_ = std::move(session);
+  announce_start();
   kept_ = type_of(with().db.read(), facts_.project, facts_.instance) == schema::InstanceType::CONTAINER;
   if (open_.count("control")) hear("control"); // what was said there before has waited for somebody who can obey
   if (facts_.output == exec_output::streams) start_pumps({}, {});
@@ -363,6 +374,7 @@ void exec_streams::output_ended() {
 
 void exec_streams::finish(bool succeeded, error why, int status) {
   if (std::exchange(finished_, true)) return;
+  announce_start();
   watch_.reset();
   prepared_.reset();
   ++seat_;

@@ -24,6 +24,7 @@ public:
   void connected(const std::string& name, std::shared_ptr<websocket> socket) override;
   void abandoned() override;
   void cut() override;
+  void after_start(const std::function<void()>& then) override;
   outcome<std::vector<std::string>> offer_seat(window_size size) override;
   void dismiss() override;
   void let_go() override;
@@ -39,6 +40,7 @@ public:
   static constexpr std::chrono::seconds terminal_patience{10}, pipe_patience{300};
 
 private:
+  void announce_start();
   void ask_for_session();
   void go();
   void begin(exec_session_ptr session);
@@ -85,6 +87,7 @@ private:
   std::optional<int> status_;
   std::optional<error> problem_; // why there is no status
   bool begun_ = false;
+  std::vector<std::function<void()>> awaiting_start_;
   bool kept_ = true;     // by what runs it, when nobody attends to it: so with containers
   bool moving_ = false;  // a hand-over is under way
   bool leaving_ = false; // the client has gone, or is not trusted any more: the command is to end

@@ -38,6 +38,11 @@ struct live_streams::data {
   std::map<uint64_t, loop::handle_ptr> timers;
   std::atomic<uint64_t> next_timer{1};
 
+  void after_start(const std::string& operation, const std::function<void()>& then) {
+    auto at = open.find(operation);
+    at == open.end() ? then() : std::shared_ptr { at->second.streams } -> after_start(then);
+  }
+
   /// The names of its streams.
   outcome<std::vector<std::string>> offer_seat(const std::string& operation, const std::string& user,
                                                window_size size) {
@@ -138,19 +143,20 @@ void live_streams::let_go() {
 
 void live_streams::attach(const std::string& operation, const std::string& user, window_size size,
                           std::function<void(outcome<secret_map>)> then) {
-  on_.post([d = data_, operation, user, size, then = std::move(then)] {
+  auto offer = [d = data_, operation, user, size, then = std::move(then)] {
     auto names = d->offer_seat(operation, user, size);
     if (!names) return then(tl::unexpected{names.error()});
     secret_map made;
     for (auto& name : *names) made[name] = random_hex(32);
     d->open[operation].secrets = made;
     then(std::move(made));
-  });
+  };
+  on_.post([d = data_, operation, offer] { d->after_start(operation, offer); });
 }
 
 void live_streams::sit_down(const std::string& operation, const std::string& user, window_size size, socket_map sockets,
                             std::function<void(outcome<std::vector<std::string>>)> then) {
-  on_.post([d = data_, operation, user, size, sockets = std::move(sockets), then = std::move(then)]() mutable {
+  auto offer = [d = data_, operation, user, size, sockets = std::move(sockets), then = std::move(then)]() mutable {
     auto names = d->offer_seat(operation, user, size);
     if (names) {
       auto streams = d->open[operation].streams;
@@ -160,7 +166,8 @@ void live_streams::sit_down(const std::string& operation, const std::string& use
     }
     for (auto& [name, unused] : sockets) unused->close();
     then(std::move(names));
-  });
+  };
+  on_.post([d = data_, operation, offer] { d->after_start(operation, offer); });
 }
 
 void live_streams::connect(const responder& answer, const std::string& operation, const std::string& secret) {

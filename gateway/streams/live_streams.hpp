@@ -33,6 +33,8 @@ public:
   virtual void abandoned() = 0;
   /// Whoever it was opened for is not trusted any more: end it, with what it runs.
   virtual void cut() = 0;
+  /// Calls `then` once a start that is under way has ended.
+  virtual void after_start(const std::function<void()>& then) { then(); }
   /// Another takes a seat here: once all of these have connected. Error: there is none to take.
   virtual outcome<std::vector<std::string>> offer_seat(window_size) {
     return fail(fault::unsupported, "This operation does not support attaching");
