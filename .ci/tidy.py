@@ -11,6 +11,7 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -100,6 +101,15 @@ def findings_together(sources: list[str], flags: Flags) -> str:
         return re.sub(rf"^\S*{re.escape(os.path.basename(joined.name))}:(\d+)", lambda at: places[int(at[1]) - 1], findings(joined.name, flags), flags=re.MULTILINE)
 
 
+def errors_alone(source: str, flags: Flags) -> str:
+    """A batch hides a missing include, until another run has other batches. CI has no time for this."""
+    if os.environ.get("CI"):
+        return ""
+    compiler = pathlib.Path(shutil.which("clang-tidy") or "clang-tidy").resolve().with_name("clang++")
+    done = subprocess.run([compiler, *flags, "-w", "-fsyntax-only", "-fno-caret-diagnostics", source], capture_output=True, text=True, check=False)
+    return done.stderr if done.returncode else ""
+
+
 def check(sources: list[str], flags: Flags) -> bool:
     """Sources that do not compile together, because their private names collide, are checked in two parts."""
     entries = {source: cache_entry(source, flags) for source in sources}
@@ -108,11 +118,12 @@ def check(sources: list[str], flags: Flags) -> bool:
     if "[clang-diagnostic-error]" in found and len(sources) > 1:
         first = [source for source in sources[1:] if source in faulty] or sources[len(sources) // 2:]
         return all([check(part, flags) for part in (first, [source for source in sources if source not in first])])
-    print(found, end="", flush=True)
+    alone = {source: errors_alone(source, flags) for source in sources[1:]}
+    print(found, *alone.values(), sep="", end="", flush=True)
     for source, entry in entries.items():
-        if not found or faulty and faulty.isdisjoint(inputs(source)):
+        if (not found or faulty and faulty.isdisjoint(inputs(source))) and not alone.get(source):
             entry.touch()
-    return not found
+    return not found and not any(alone.values())
 
 
 def private_names(source: str) -> set[str]:

@@ -35,7 +35,7 @@ class TidyTest(unittest.TestCase):
         self.git("commit", "-m", "x")
 
     def expect(self, status, text, *options):
-        done = subprocess.run([SCRIPT, *options], cwd=self.root, capture_output=True, text=True, env={**os.environ, "XDG_CACHE_HOME": str(self.root / "cache")})
+        done = subprocess.run([SCRIPT, *options], cwd=self.root, capture_output=True, text=True, env={**os.environ, "CI": "", "XDG_CACHE_HOME": str(self.root / "cache")})
         self.assertIn(text, done.stdout, done.stderr)
         self.assertEqual(done.returncode, status)
 
@@ -54,6 +54,11 @@ class TidyTest(unittest.TestCase):
         self.expect(0, "1 files, of which 1 have passed")
         self.write("used.hpp", BAD.format("used"))
         self.expect(1, "used.hpp:1:")
+
+    def test_a_file_does_not_pass_by_the_includes_of_another(self):
+        self.write("a.cpp", "#include <cstddef>\n")
+        self.write("b.cpp", "std::size_t size;\n")
+        self.expect(1, "b.cpp:1:")
 
     def test_files_with_equal_private_names_pass(self):
         for name in ("a.cpp", "b.cpp"):
