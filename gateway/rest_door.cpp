@@ -294,6 +294,7 @@ void receive_from_daemon(entrance& at, http_request request, const responder& an
   auto found = match(request.method, request.segments);
   if (found.row == nullptr) return answer.send(no_such_route(found.path_known));
   auto own_head = std::make_shared<header>(header{head.who, project_of(request), {}, head.parent});
+  own_head->former_id = head.former_id;
   rest_request one{at.context, std::make_shared<http_request>(std::move(request)), answer, found.parameters, own_head};
   if (!let_in(at, one, *found.row, records, {})) return;
   if (auto entered = enter_project_of(one, *found.row, records); !entered) return reply_error(one, entered.error());

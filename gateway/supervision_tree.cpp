@@ -21,7 +21,9 @@
 #include "actors/networks/networks.hpp"
 #include "actors/resources/resources.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/store/id_upkeep.hpp"
 #include "actors/store/store.hpp"
+#include "actors/trash/trash.hpp"
 #include "actors/usage/usage.hpp"
 #include "gateway/apply/apply.hpp"
 #include "gateway/trust/door.hpp"
@@ -41,7 +43,8 @@ std::shared_ptr<actor_info> top_level_info(const services& with, const std::stri
 
 // Commits block, and fibers must stay on one thread.
 bool needs_own_thread(role who) {
-  return who == role::store || who == role::moves || who == role::backups || who == role::cloud || who == role::apply;
+  return who == role::store || who == role::moves || who == role::backups || who == role::cloud || who == role::apply ||
+         who == role::trash;
 }
 
 actor_spec top_level_actor(supervision_tree& tree, const std::string& id, role who, const actor_start& start) {
@@ -98,6 +101,7 @@ supervisor_spec top_level_actors(supervision_tree& tree) {
   add("follower", role::follower, follower, tree.download_threads);
   add_start("cloud", role::cloud, [&tree](auto* self) { return cloud_actor(self, tree.cloud); });
   add("usage", role::usage, usage_actor);
+  add("trash", role::trash, trash_actor);
   add_start("acme", role::acme, tree.outside.acme);
   add("rest_door", role::rest_door, door);
   add("bus_door", role::bus_door, door);
@@ -107,6 +111,9 @@ supervisor_spec top_level_actors(supervision_tree& tree) {
 } // namespace
 
 outcome<void> make_first_records(store& db) {
+  if (bool is_member = is_clustered(db.read()); !is_member) // a full disk must not keep the daemon from starting
+    if (auto migrated = migrate_ids(db); !migrated)
+      log().warn("Resources have no IDs yet: {}", migrated.error().message);
   if (db.read().get(table::projects, "default")) return {};
   batch first;
   first.writes.push_back(
@@ -125,6 +132,7 @@ outcome<void> make_first_records(store& db) {
             p.setProject("default");
             p.setDescription("Default LXD profile");
           })));
+  keep_ids(db.read(), first);
   auto done = db.commit(std::span{&first, 1});
   if (!done.front()) return tl::unexpected{done.front().error()};
   return {};

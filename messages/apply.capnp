@@ -22,8 +22,11 @@ struct ChangePlan {
   released  @5 :List(Text);      # the URLs that it no longer lists, and that no prune of it deletes
   restarts  @6 :List(Restart);   # instances that keep running, and get some changes only at their next start
   struct Restart { project @0 :Text; name @1 :Text; keys @2 :List(Text); }
+  differences @7 :List(Difference);   # declared values that only a creation applies, and that the resource does not have
+  struct Difference { url @0 :Text; field @1 :Text; declared @2 :Text; actual @3 :Text; }
+  notes     @8 :List(Text);      # what else to know before confirming it
   struct Resource {
-    action    @0 :Text;          # create, update, rename, delete, start, stop, freeze or unfreeze
+    action    @0 :Text;          # create, update, rename, delete, restore, start, stop, freeze or unfreeze
     type      @1 :Text;          # "instance", "network_acl"
     project   @2 :Text;
     name      @3 :Text;
@@ -32,3 +35,25 @@ struct ChangePlan {
     losesData @6 :Bool;          # the deletion destroys files
   }
 }
+
+struct Document {
+  name      @0 :Text;
+  project   @1 :Text;
+  owner     @2 :Text;               # PROTOCOL/USER of its first apply
+  appliedBy @3 :Text;               # these two are of the last apply that has changed something
+  appliedAt @4 :Int64 $Json.time;
+  resources @5 :List(Resource);
+  struct Resource {
+    type   @0 :Text;
+    url    @1 :Text;
+    id     @2 :Text;
+    status @3 :Text $Json.omitEmpty;              # not in lists: unchanged, drifted, renamed, deleted, shared or unmanaged
+    drift  @4 :List(FieldChange) $Json.omitEmpty; # `old` is what the apply has left
+    project @5 :Text;
+    path   @6 :Text $Json.hidden;
+  }
+}
+struct DocumentReleasePost { resources @0 :List(Text); }   # URLs; none: all, and the document is forgotten
+
+struct HistoryErasePost { value @0 :Text $Json.secret; }
+struct HistoryErasure { records @0 :UInt64; }   # the events, operations and dead letters that had the value

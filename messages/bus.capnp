@@ -33,9 +33,11 @@ using Ovw = import "overview.capnp";
 using Op = import "operation.capnp";
 using Plc = import "placement.capnp";
 using Prof = import "profile.capnp";
+using ResourceId = import "resource_id.capnp".ResourceId;
 using Sinks = import "sink.capnp";
 using Srv = import "server.capnp";
 using Stor = import "storage.capnp";
+using Trash = import "trash.capnp";
 using VolSnap = import "volume_snapshot.capnp";
 using Warn = import "warning.capnp";
 using Zone = import "network_zone.capnp";
@@ -52,6 +54,16 @@ interface Handle(Same) {
   # The same thing, weaker. What is reached through the new handle is under the same rules, and rules only add up.
   offers @1 () -> (methods :List(Text)) $implied;
   # "Instance.start", ...: what the caller may call of this very thing now, by his rights and the handle's rules.
+  identify @2 () -> ResourceId $reads;
+  bind @3 Binding -> (handle :Same) $implied;
+  # The same thing. The binding holds for all calls through the new handle.
+}
+struct Binding {
+  id      @0 :Text;     # calls fail with `precondition` unless this handle's resource has this ID
+  version @1 :UInt64;   # and this version; 0: any
+  plan    @2 :Text;     # and unless the consequences of a change have this digest
+  dryRun  @3 :Bool;     # a change is only planned, and its operation answers nothing but `plan`
+  toTrash @4 :Bool;     # what is deleted or overwritten goes to the trash
 }
 struct Rules {
   readOnly  @0 :Bool;
@@ -114,9 +126,23 @@ interface Bus extends(Handle(Bus)) {
   # and of the entries that name none. `event` is a cursor or a number.
   apply        @26 (request :App.ApplyPost, project :Text = "default") -> (operation :Operation);
   planApply    @27 (request :App.ApplyPost, project :Text = "default") -> App.ChangePlan;
-  exportDocument @28 (project :Text = "default", allProjects :Bool) -> (json :Text) $reads;
+  exportDocument @28 (project :Text = "default", allProjects :Bool, targets :Bool) -> (json :Text) $reads;
   revert       @29 (event :Text, force :Bool, project :Text = "default") -> (operation :Operation);
   planRevert   @30 (event :Text, force :Bool, project :Text = "default") -> App.ChangePlan;
+  documents    @31 (project :Text = "default") -> (items :List(App.Document)) $reads;
+  document     @32 (name :Text, project :Text = "default") -> App.Document $reads;
+  releaseDocument @33 (name :Text, resources :List(Text), project :Text = "default") -> (operation :Operation);
+  revertDocument @34 (name :Text, force :Bool, project :Text = "default") -> (operation :Operation);
+  trash        @35 (project :Text = "default", allProjects :Bool) -> (items :List(Trash.TrashEntry)) $reads;
+  trashEntry   @36 (id :Text) -> (entry :TrashEntry) $reads;
+  ids          @37 (project :Text = "default", allProjects :Bool) -> (items :List(ResourceId)) $reads;
+  locate       @38 (id :Text) -> ResourceId $reads;
+  eraseFromHistory @39 App.HistoryErasePost -> App.HistoryErasure;
+}
+interface TrashEntry extends(Handle(TrashEntry)) {
+  view    @0 () -> Trash.TrashEntry $reads;
+  restore @1 Trash.TrashRestorePost -> (operation :Operation);
+  delete  @2 () -> (operation :Operation);
 }
 interface Trace {
   # Dropping it ends the trace.
@@ -347,6 +373,7 @@ interface Operation extends(Handle(Operation)) {
             -> (process :Process, stdin :ByteStream, interactive :Bool);
   # Sits down at a running command, whichever door it was begun at, instead of whoever sits there. First comes the last
   # of what it has said while nobody listened. Dropping the process leaves it running. 0 width: as it is.
+  plan   @5 () -> Op.OperationPlan $implied;   # of a dry run; see Handle.bind
 }
 
 # ---- events
@@ -355,7 +382,7 @@ interface EventStream extends(Handle(EventStream)) {
   subscribe     @0 (filter :Filter, start :Start, to :EventSink, credits :UInt32, durable :Text)
                 -> (subscription :Subscription) $reads;
   history       @1 (kind :Text, name :Text, before :UInt64, limit :UInt32) -> (events :List(Event)) $reads;
-  # Of one thing ("instance", "c1"), oldest first: the last `limit` (0: 100) before that number (0: the end).
+  # Of one thing ("instance", "c1", or "id" and its ID), oldest first: the last `limit` (0: 100) before that number (0: the end).
   durables      @2 () -> (items :List(Durable)) $reads;
   deleteDurable @3 (name :Text);
   struct Durable {

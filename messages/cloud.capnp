@@ -84,6 +84,8 @@ struct CloudPlan {
   notes    @1 :List(Text);
   problems @2 :List(Text);                # the request is refused if there is any
   joins    @3 :List(Join);
+  consequences @4 :List(import "operation.capnp".Consequence);
+  digest   @5 :Text;
   struct Join { name @0 :Text; address @1 :Text; memberConfig @2 :List(Clu.ClusterMemberConfigKey); }
 }
 

@@ -41,6 +41,17 @@ struct principal {
   bool knows(std::string_view project) const;
 };
 
+/// What must hold for a request to run. An empty or zero value demands nothing.
+struct request_demands {
+  std::string id = {};
+  uint64_t version = 0;
+  std::string plan = {};    // the digest of the consequences that the caller has confirmed
+  std::string subject = {}; // the `id_key` of the resource that `id` and `version` are about
+
+  bool name_resource() const { return !id.empty() || version != 0; }
+  bool any() const { return name_resource() || !plan.empty(); }
+};
+
 /// Travels with every message between actors and is judged by the entity's own actor.
 struct header {
   principal who;
@@ -50,6 +61,9 @@ struct header {
   std::string request_digest; // of the whole request: another request under the same request_id is refused
   bool plan = false;          // only tell what would be done
   std::vector<std::string> ancestors = {}; // of a parent on another member, whose record may not be here yet
+  request_demands demands = {};
+  bool to_trash = false;      // what it deletes or overwrites goes to the trash, whatever the project's trash.mode
+  std::string former_id = {}; // what it creates continues the deleted or lost resource with this ID
 };
 
 /// The header of what the daemon does on its own behalf.

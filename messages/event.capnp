@@ -31,6 +31,9 @@ struct Event {
   originCursor @18 :Text;        # its cursor in that member's log; empty in that log itself
   changes  @19 :List(FieldChange);   # only for readers that may view the resource
   ancestors @20 :List(Text);     # lifecycle: the operations of which `operation` is a part
+  resourceId @21 :Text;          # lifecycle: of the resource at `source`
+  resourceVersion @22 :UInt64;   # after the change
+  parentId @23 :Text;            # of the resource that it is a part of, such as the instance of a snapshot
 }
 
 struct FieldChange {

@@ -123,6 +123,8 @@ bool is_empty(DynamicValue::Reader value) {
 
 void write_field(std::string& out, DynamicStruct::Reader from, const field_plan& plan) {
   if (plan.secret || (plan.nullable && plan.omit_empty && !from.has(plan.field))) return;
+  bool is_in_union = plan.field.getProto().getDiscriminantValue() != capnp::schema::Field::NO_DISCRIMINANT;
+  if (is_in_union && !from.has(plan.field)) return;
   auto value = from.get(plan.field);
   if (plan.omit_empty && is_empty(value)) return;
   if (!out.empty() && out.back() != '{') out += ',';

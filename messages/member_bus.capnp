@@ -6,7 +6,8 @@ $Cxx.namespace("troupe::bus");
 using Calls = import "member_calls.capnp";
 
 interface MemberBus {
-  reach @0 (type :UInt64, project :Text, through :Text, names :List(Text), applied :UInt64, target :Text)
+  reach @0 (type :UInt64, project :Text, through :Text, names :List(Text), applied :UInt64, target :Text,
+           binding :import "bus.capnp".Binding, subject :Text)
         -> (handle :Capability);
   # The handle that the client has at its own member, once the tables here have come as far as there.
 

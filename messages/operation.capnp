@@ -59,6 +59,20 @@ enum CancelEffect {
 struct Forecast {
   atRestart    @0 :List(Text);               # config keys that take effect at the instance's next start only
   restrictions @1 :List(Error);              # why it would be refused
+  consequences @2 :List(Consequence);
+  digest       @3 :Text;
+}
+
+struct Consequence {
+  # What an operation does to one resource.
+  action    @0 :Text;   # create, update, rename, delete, overwrite, start, stop, restart, freeze, unfreeze or move
+  type      @1 :Text;   # "instance", "storage_volume_snapshot", "disk"
+  project   @2 :Text;   # this and the next three are empty if the caller may not see the resource
+  name      @3 :Text;
+  url       @4 :Text;
+  id        @5 :Text;   # empty for a new resource
+  losesData @6 :Bool;   # files are deleted or overwritten
+  toTrash   @7 :Bool;   # but they stay in the trash for a time
 }
 
 struct OperationDetails {
@@ -84,6 +98,8 @@ struct OperationPlan {
   needsRestart  @6 :Bool;
   atRestart     @7 :List(Text);
   mayCancel     @8 :Bool;
+  consequences  @9 :List(Consequence);
+  digest        @10 :Text;                   # of the consequences: binds a run to this plan
   struct Restriction { code @0 :Text; message @1 :Text; entity @2 :Text $Json.omitEmpty; }
 }
 

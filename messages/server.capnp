@@ -41,6 +41,8 @@ struct Server {
     storageSupportedDrivers @23 :List(StorageDriver);
     vmAccelerator      @24 :Text $Json.omitEmpty;   # "kvm" or "tcg"; empty: the server cannot run VMs
     fipsMode @25 :Bool;   # OpenSSL is restricted to its FIPS provider
+    serverId @26 :Text;
+    eventLogId @27 :Text;   # the numbers of events count within it
   }
   struct StorageDriver { name @0 :Text $Json.name("Name"); version @1 :Text $Json.name("Version"); remote @2 :Bool $Json.name("Remote"); }
 }

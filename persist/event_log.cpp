@@ -8,7 +8,7 @@ namespace {
 
 struct doomed {
   uint64_t seq;
-  std::string history;
+  std::vector<std::string> history;
 };
 
 // What does not parse has no time and no history: it goes as soon as it is at the front.
@@ -40,11 +40,15 @@ message<schema::Event> stamp_event(const message<schema::Event>& event, uint32_t
   });
 }
 
-std::string history_of(const message<schema::Event>& event) {
+std::vector<std::string> history_of(const message<schema::Event>& event) {
   return event.read([](schema::Event::Reader e) {
     auto view = [](capnp::Text::Reader t) { return std::string_view{t.begin(), t.size()}; };
-    if (e.getKind().size() == 0) return std::string{};
-    return history_prefix(view(e.getKind()), view(e.getProject()), view(e.getEntity()));
+    std::vector<std::string> out;
+    if (e.getKind().size() > 0)
+      out.push_back(history_prefix(view(e.getKind()), view(e.getProject()), view(e.getEntity())));
+    for (auto id : {e.getResourceId(), e.getParentId()})
+      if (id.size() > 0) out.push_back(history_prefix(view(id)));
+    return out;
   });
 }
 
@@ -63,7 +67,7 @@ uint64_t trim_front(write_txn& local, int64_t before, uint64_t first_kept, uint6
   for (const doomed& event : front) {
     std::string key = event_key(event.seq);
     local.erase(table::events, key);
-    if (!event.history.empty()) local.erase(table::history, event.history + key);
+    for (const auto& prefix : event.history) local.erase(table::history, prefix + key);
   }
   return first_left;
 }

@@ -8,8 +8,8 @@ namespace troupe {
 message<schema::Event> stamp_event(const message<schema::Event>& event, uint32_t epoch, const std::string& member,
                                    uint64_t seq, int64_t now);
 
-/// The event's key prefix in `history`; empty for an event without a kind, which has no history.
-std::string history_of(const message<schema::Event>& event);
+/// The event's key prefixes in `history`: by its name, if it has a kind, and by its IDs.
+std::vector<std::string> history_of(const message<schema::Event>& event);
 
 /// Removes at most `count_max` events from the front of the log: those older than `before` (ns) or numbered below
 /// `first_kept`. Returns the first number that is left, `end` if none is.

@@ -26,9 +26,14 @@ outcome<void> check_write(const write& w) {
   return check_key(w.key);
 }
 
+bool replaces_event(const batch& b, const write& w) {
+  return w.where == table::events && w.value &&
+         std::ranges::any_of(b.conditions, [&](auto& c) { return c.where == w.where && c.key == w.key && c.value; });
+}
+
 outcome<void> check_event(const message<schema::Event>& event) {
   try {
-    if (history_of(event).size() + 8 > key_bytes_max)
+    if (std::ranges::any_of(history_of(event), [](auto& prefix) { return prefix.size() + 8 > key_bytes_max; }))
       return fail(fault::invalid, "The project, kind and entity of an event are too long together");
     return {};
   } catch (const kj::Exception& e) {
@@ -47,7 +52,7 @@ outcome<void> check_batch(const batch& b) {
   for (const condition& c : b.conditions)
     if (auto ok = check_key(c.key); !ok) return ok;
   for (const write& w : b.writes)
-    if (auto ok = check_write(w); !ok) return ok;
+    if (auto ok = check_write(w); !ok && !replaces_event(b, w)) return ok;
   for (const auto& event : b.events)
     if (auto ok = check_event(event); !ok) return ok;
   return {};
@@ -133,9 +138,9 @@ void group::apply(size_t number) {
     if (!event) continue;
     uint64_t seq = ++next_.last_seq;
     const auto& stamped = done.events.emplace_back(stamp_event(*event, state_.epoch, state_.member, seq, now_));
-    std::string key = event_key(seq), history = history_of(stamped);
+    std::string key = event_key(seq);
     put(table::events, key, std::string{stamped.bytes()});
-    if (!history.empty()) put(table::history, history + key, std::string{});
+    for (const auto& prefix : history_of(stamped)) put(table::history, prefix + key, std::string{});
   }
   results_[number] = std::move(done);
 }

@@ -127,7 +127,8 @@ void settle_owner(store_state& state, const version& last) {
 outcome<void> settle(store_state& state, const std::string& folder) {
   outcome<void> result;
   auto done = guarded([&] {
-    auto log = write_ahead_log::open(folder, identify(*state.cluster));
+    state.identity = identify(*state.cluster);
+    auto log = write_ahead_log::open(folder, state.identity);
     if (!log) {
       result = tl::unexpected{log.error()};
       return;

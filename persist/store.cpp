@@ -135,6 +135,7 @@ void store::set_origin(uint32_t id, std::string name) {
   data_->origin_name = std::move(name);
 }
 
+uint64_t store::identity() const { return data_->identity; }
 uint32_t store::epoch() const { return data_->epoch; }
 const std::string& store::member() const { return data_->member; }
 uint64_t store::last_seq() const { return data_->newest()->last_seq; }

@@ -49,6 +49,9 @@ enum class table : uint8_t {
   leases,               // location -> Lease
   ovn,                  // see actors/records/ovn_records.hpp
   cloud,                // see actors/cloud/cloud_records.hpp
+  resource_ids,         // see actors/records/versioned_ids.hpp
+  trash,                // ID -> TrashEntry
+  documents,            // PROJECT/NAME
   former_image_volumes, // only databases of older formats have records there: see migrations.cpp
   // local.mdb
   statuses,
@@ -96,7 +99,7 @@ struct renaming {
 };
 
 /// Keys are 1 to 511 bytes. `events`, `history` and the keys of `meta` that begin with "store/" are the
-/// store's own: a batch that writes them is fault::invalid.
+/// store's own: a batch that writes them is fault::invalid. It may replace an event that one of its conditions names.
 ///
 /// One atomic change and the events that tell of it. Sequence number, epoch, member and (if 0) time of the events are
 /// filled in by the store.
@@ -189,6 +192,8 @@ public:
   /// left out if the log has it already (origins.hpp). 0: none. For the single writer.
   void set_origin(uint32_t id, std::string name);
 
+  /// Random, and as old as cluster.mdb. It is not replicated.
+  uint64_t identity() const;
   uint32_t epoch() const;
   /// The name in the cursors of this event log.
   const std::string& member() const;
@@ -212,6 +217,8 @@ std::string event_key(uint64_t seq);
 /// `history` has, for each event of a kind, the key history_prefix + event_key and no value: a prefix scan gives an
 /// entity's events in order.
 std::string history_prefix(std::string_view kind, std::string_view project, std::string_view entity);
+/// The same for the events of the resource with this ID, and of its snapshots and other parts.
+inline std::string history_prefix(std::string_view id) { return history_prefix("id", "#", id); }
 /// The number at the end of a key of `events` or `history`.
 uint64_t event_seq(std::string_view key);
 

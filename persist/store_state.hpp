@@ -26,6 +26,7 @@ struct store_state {
   std::unique_ptr<environment> local;
   std::string member;
   uint32_t epoch = 1;
+  uint64_t identity = 0;
   uint32_t origin = 0; // of this member's events; the writer's
   std::string origin_name;
   std::atomic<uint64_t> first_seq = 1;

@@ -3,6 +3,8 @@
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/trash_records.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "backends/image/bounded_yaml.hpp"
@@ -56,6 +58,7 @@ found_label of_instance(const snapshot& records, const std::string& key) {
     auto project = text(spec.getProject());
     json says{{"container", fields_of(spec)},
               {"id", std::to_string(spec.getId())},
+              {"resource_id", id_of_record(records, {table::instances, key}).id},
               {"idmap_base", std::to_string(spec.getIdmapBase())},
               {"idmap_size", std::to_string(spec.getIdmapSize())},
               {"networks", networks_of(records, spec)},
@@ -87,6 +90,7 @@ found_label of_volume(const snapshot& records, const std::string& key) {
   if (!record) return std::nullopt;
   auto place = place_of(*record);
   json says{{"volume", record->read([](auto spec) { return fields_of(spec); })},
+            {"resource_id", id_of_record(records, {table::custom_volumes, key}).id},
             {"project", record_json<schema::ProjectSpec>(records, table::projects, place.project)}};
   return label{place.pool, volume_named(place.volume(content_of(*record))), yaml_of_json(says)};
 }
@@ -108,6 +112,14 @@ found_label of_pool(const snapshot& records, const std::string& key) {
   return label{key, pool_itself, yaml_of_json({{"pool", record_json<schema::PoolSpec>(records, where, key)}})};
 }
 
+// A recovery needs the project of each volume, also one that was deleted.
+write stand_in_project(const std::string& name) {
+  return put(table::projects, name, message<schema::ProjectSpec>::make([&](schema::ProjectSpec::Builder out) {
+               out.setName(name);
+               fill(out.initConfig(1), config_map{{"features.storage.volumes", "true"}});
+             }));
+}
+
 struct label_row {
   table where;
   found_label (*text)(const snapshot& records, const std::string& key);
@@ -124,7 +136,7 @@ constexpr label_row label_rows[] = {
 } // namespace
 
 bool is_on_labels(table where) {
-  return where == table::profiles || where == table::projects || where == table::networks ||
+  return where == table::profiles || where == table::projects || where == table::networks || where == table::trash ||
          std::any_of(std::begin(label_rows), std::end(label_rows), [&](auto& row) { return row.where == where; });
 }
 
@@ -132,6 +144,29 @@ std::optional<label> label_of(const snapshot& records, const record_key& which) 
   for (auto& row : label_rows)
     if (row.where == which.first) return row.text(records, which.second);
   return std::nullopt;
+}
+
+std::vector<label> labels_of_trash(snapshot records, const std::string& key) {
+  auto entry = load<schema::TrashEntry>(records, table::trash, key);
+  if (!entry) return {};
+  auto as_if =
+      entry->read([](auto e) { return restored_records(e, text(e.getProject()), name_in_trash(view(e.getId()))); });
+  auto [project, name] = entry->read([](auto e) { return std::pair{text(e.getProject()), text(e.getName())}; });
+  auto describe = [note = "From the trash: " + name](auto spec) { spec.setDescription(note); };
+  if (auto& own = as_if.front(); own.where == table::instances) {
+    auto spec = spec_record::from_bytes(*own.value);
+    auto config = config_in(spec);
+    config["boot.autostart"] = "false";
+    own = put(own.where, own.key, changed(with_config(spec, config), describe));
+  } else {
+    own = put(own.where, own.key, changed(volume_record::from_bytes(*own.value), describe));
+  }
+  if (!records.get(table::projects, project)) as_if.push_back(stand_in_project(project));
+  records.add(as_if);
+  std::vector<label> out;
+  for (auto& one : as_if)
+    if (auto found = label_of(records, {one.where, one.key})) out.push_back(std::move(*found));
+  return out;
 }
 
 } // namespace troupe

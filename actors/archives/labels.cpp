@@ -3,6 +3,8 @@
 #include "actors/records/missing_profiles.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/records/records.hpp"
+#include "actors/records/trash_records.hpp"
+#include "actors/records/versioned_ids.hpp"
 
 #include <caf/event_based_actor.hpp>
 
@@ -51,6 +53,14 @@ void add_users(keys& out, const snapshot& records, const record_key& of) {
   });
 }
 
+// Overwritten data takes its resource's label into the trash. The entry changes once more after that, by its size.
+void add_with_resource(keys& out, const snapshot& records, const record_key& of) {
+  out.insert(of);
+  if (auto entry = find_in_trash(records, of.second))
+    if (auto live = entry->read([&](auto e) { return record_with_id(records, view(e.getResourceId())); }))
+      out.insert(*live);
+}
+
 keys with_users(const snapshot& records, const keys& changed) {
   keys out;
   for (auto& each : changed)
@@ -58,6 +68,8 @@ keys with_users(const snapshot& records, const keys& changed) {
       add_users(out, records, each);
     else if (each.first == table::networks) // few change, and most instances use the one that there is
       add_all(out, records, table::instances);
+    else if (each.first == table::trash)
+      add_with_resource(out, records, each);
     else
       out.insert(each);
   return out;
@@ -81,9 +93,19 @@ void write_label(const services& with, const record_key& of, const label& what, 
   if (!with.db.read().get(of.first, of.second)) driver->labels().remove(what.of);
 }
 
+// The snapshots of an entry without its volume may belong to a resource again.
+void write_trash_labels(const services& with, const record_key& of, writing_result& result) {
+  auto all = labels_of_trash(with.db.read(), of.second);
+  auto driver = all.empty() ? nullptr : with.pools->find(all.front().pool);
+  if (!driver || (with.pools->is_available(all.front().pool) && driver->maker_of(all.front().of).empty())) return;
+  for (auto& what : all) write_label(with, of, what, result);
+}
+
 writing_result write_labels(const services& with, const keys& changed) {
   writing_result result;
   auto due = with_users(with.db.read(), changed);
+  for (auto& each : due)
+    if (each.first == table::trash) write_trash_labels(with, each, result);
   for (auto at = due.begin(); at != due.end();) {
     std::vector<std::pair<record_key, label>> some;
     auto records = std::make_unique<snapshot>(with.db.read());
@@ -149,7 +171,8 @@ void note_changes(const labels_ptr& me, const records_changed& changes) {
 
 void bring_up_to_date(const labels_ptr& me) {
   auto records = me->with.db.read();
-  for (auto where : {table::pools, table::instances, table::snapshots, table::custom_volumes, table::volume_snapshots})
+  for (auto where :
+       {table::pools, table::instances, table::snapshots, table::custom_volumes, table::volume_snapshots, table::trash})
     add_all(me->due, records, where);
   write_due(me);
   on_blocking_thread(

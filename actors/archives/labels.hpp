@@ -24,4 +24,7 @@ struct label {
 /// What the record's volume is to be labelled with. nullopt: there is no such record, or it has no volume.
 std::optional<label> label_of(const snapshot& records, const record_key& which);
 
+/// Those of the volumes of a trash entry. A recovery finds it under its `name_in_trash`, apart from any namesake.
+std::vector<label> labels_of_trash(snapshot records, const std::string& key);
+
 } // namespace troupe

@@ -2,6 +2,7 @@
 
 #include "actors/records/architecture.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/trash_records.hpp"
 #include "actors/storage/volume_owner.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "backends/image/bounded_yaml.hpp"
@@ -241,6 +242,10 @@ outcome<found_things> find_lost_things(const store& db, const std::string& pool,
   auto labels = driver.labels();
   auto records = db.read();
   auto recorded = recorded_snapshots(records);
+  for (auto& entry : own_trash_in(records, pool)) // one without its volume may be from a restored database
+    if (auto own = entry.read([](auto e) { return to_vector(e.getVolumes()); });
+        std::ranges::count(*volumes, volume_named(own.front())) > 0)
+      recorded.insert(own.begin(), own.end());
   std::erase_if(*volumes, [&](auto& each) {
     return each.kind == "images" || recorded.contains(each.kind + '/' + each.name) ||
            !is_lost(records, pool, driver, each);
@@ -254,6 +259,7 @@ outcome<found_things> find_lost_things(const store& db, const std::string& pool,
     auto it = thing_in(pool, volume);
     auto says = read_label(labels, volume);
     it.labelled = !says.is_null();
+    it.resource_id = word_in(says, "resource_id");
     it.project_was = record_in<schema::ProjectSpec>(member(says, "project"));
     bool custom = volume.kind == "custom" || volume.kind == "disks";
     auto done = check_label(says, volume);

@@ -20,6 +20,7 @@ struct lost_thing {
   std::vector<message<schema::ProfileSpec>> profiles; // as it had them
   std::vector<message<schema::NetworkSpec>> networks; // likewise
   std::optional<message<schema::ProjectSpec>> project_was;
+  std::string resource_id;
 
   /// "container", "virtual-machine" or "volume", as LXD's client shows it.
   std::string type() const;

@@ -9,6 +9,7 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/trash_records.hpp"
 #include "actors/resources/resources.hpp"
 #include "actors/storage/pool_site.hpp"
 #include "actors/storage/pools.hpp"
@@ -266,6 +267,8 @@ found_things find_in_recorded(const services& with, const wanted_pools& pools) {
       out.left.push_back(problem_of_pool(name, found.error()));
   }
   std::stable_partition(out.lost.begin(), out.lost.end(), [](auto& each) { return each.custom != nullptr; });
+  // What was in the trash must not take the addresses or the quota of the others.
+  std::stable_partition(out.lost.begin(), out.lost.end(), [](auto& each) { return trash_id_in(each.name).empty(); });
   return out;
 }
 
@@ -343,7 +346,9 @@ std::shared_ptr<const header> in_project_of(const std::shared_ptr<const header>&
   return out;
 }
 
-outcome<void> recover_thing(const services& with, const std::shared_ptr<const header>& head, const lost_thing& it) {
+outcome<void> recover_thing(const services& with, const std::shared_ptr<const header>& by, const lost_thing& it) {
+  auto head = std::make_shared<header>(*by);
+  head->former_id = it.resource_id;
   if (it.custom) {
     import_volume_backup request{it.pool, it.name, in_project_of(head, it.project), nullptr, it.custom, {}};
     request.found.push_back(volume_words(it.volume));

@@ -83,6 +83,10 @@ outcome<void> check_space_remains(cloud_host& host, planned_change& plan, const 
   return {};
 }
 
+void add_erased_disk(planned_change& plan, const std::string& server, const std::string& path, const std::string& id) {
+  plan.destroyed.push_back({"overwrite", {"disk", "", server + ':' + path}, id, true});
+}
+
 /// Validates the removal of some disks of the plan's member, and names them. `has`: from `inventory_with_osds`.
 outcome<void> plan_erasure(cloud_host& host, planned_change& plan, const std::vector<assigned_disk>& disks,
                            const inventory& has) {
@@ -91,6 +95,7 @@ outcome<void> plan_erasure(cloud_host& host, planned_change& plan, const std::ve
   for (auto status = status_of(host.with.db.read(), id); auto& disk : disks) {
     auto osd = osd_of(status, disk);
     auto* device = labelled_device(has, disk);
+    add_erased_disk(plan, has.name, device ? device->path : disk.path, disk.uuid);
     auto details = osd.number < 0 ? ""
                                   : " (osd." + std::to_string(osd.number) +
                                         (osd.serial.empty() ? "" : ", serial number " + osd.serial) + ')';
@@ -177,20 +182,24 @@ outcome<void> plan_undo(cloud_host& host, planned_change& plan) {
     if (network.id().key() != in_project("default", default_network))
       plan.found.problems.push_back("The network " + network.id().key() + " uses the cloud's OVN");
   for (auto& member : all_assignments(records)) {
-    for (auto& disk : member.disks)
-      plan.found.notes.push_back(member.server + ": " + present_path(status_of(records, member.id), disk) +
-                                 " is ERASED");
-    if (member.local_disk.state == disk_state::active)
-      plan.found.notes.push_back(member.server + ": " + member.local_disk.path + " is ERASED");
+    auto add = [&](const std::string& path, const assigned_disk& disk) {
+      plan.found.notes.push_back(member.server + ": " + path + " is ERASED");
+      add_erased_disk(plan, member.server, path, disk.uuid);
+    };
+    for (auto& disk : member.disks) add(present_path(status_of(records, member.id), disk), disk);
+    if (member.local_disk.state == disk_state::active) add(member.local_disk.path, member.local_disk);
   }
   plan.spec.state = cloud_state::undoing;
   return {};
 }
 
-void note_lost_member(const snapshot& records, const member_facts& member, findings& into) {
+void note_lost_member(const snapshot& records, const member_facts& member, planned_change& plan) {
+  auto& into = plan.found;
   into.notes.push_back("The instances and volumes on the local pools of " + member.name + " are LOST");
   for (auto& resource : things_at(records, member.location())) {
     bool survives = survives_member(records, resource);
+    if (!survives)
+      std::ranges::move(consequences_of_deletion(records, resource, false), std::back_inserter(plan.destroyed));
     into.notes.push_back("The " + title_of_resource(resource) + (survives ? " moves to another member" : " is LOST"));
     auto spec = survives && resource.first == table::instances
                     ? load<schema::InstanceSpec>(records, table::instances, resource.second)
@@ -210,7 +219,7 @@ outcome<assignment> leaving_member(const snapshot& records, planned_change& plan
     return fail(fault::wrong_state, "The member " + name + " is offline; use --force if it is lost for good");
   if (!plan.job.is_lost && member.maintenance)
     return fail(fault::wrong_state, "The member " + name + " is in maintenance; end that first");
-  if (known && plan.job.is_lost) note_lost_member(records, *known, plan.found);
+  if (known && plan.job.is_lost) note_lost_member(records, *known, plan);
   return member;
 }
 
@@ -243,7 +252,9 @@ outcome<void> plan_new_disks(cloud_host& host, planned_change& plan) {
     if (known != member.disks.end() && known->state != disk_state::creating)
       plan.found.notes.push_back(has.name + ": " + one.path + " is a disk of Ceph already, and stays with its data");
     plan.job.disks.push_back(known != member.disks.end() ? *known : plan_disk(has, one, "Ceph", plan.found));
-    if (known == member.disks.end()) check_not_an_osd(host.with.db.read(), has, plan.job.disks.back(), plan);
+    if (known != member.disks.end()) continue;
+    check_not_an_osd(host.with.db.read(), has, plan.job.disks.back(), plan);
+    add_erased_disk(plan, has.name, one.path, plan.job.disks.back().identity);
   }
   return {};
 }

@@ -2,6 +2,7 @@
 
 #include "actors/cloud/cloud_host.hpp"
 #include "actors/cloud/setup_validation.hpp"
+#include "actors/operations/consequences.hpp"
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -14,13 +15,14 @@ struct planned_change {
   std::string description = {};                // of the operation
   findings found = {};
   std::string founder_name = {}, founder_address = {}; // set if this server must first create a cluster
+  consequences destroyed = {};
 };
 
 /// Validates a request against the records and the servers' inventories. Changes nothing. An error means that the
 /// request makes no sense; what is wrong with the servers is in `found`. Blocks.
 outcome<planned_change> plan_change(cloud_host& host, change_request request);
 
-/// A CloudPlan.
+/// A CloudPlan, without its consequences.
 nlohmann::json shown_plan(const snapshot& records, const planned_change& plan);
 
 /// Whether the job does what the request asks for.

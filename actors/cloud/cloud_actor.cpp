@@ -145,7 +145,12 @@ caf::behavior cloud_actor(caf::event_based_actor* self, cloud_host& host) {
       [me](const plan_cloud_change& asked) {
         return answer_from_thread<plan_cloud_change::reply_type>(me, [asked](cloud_host& on) {
           return plan_change(on, request_in(asked.request)).and_then([&](const planned_change& plan) {
-            return message_from<schema::CloudPlan>(shown_plan(on.with.db.read(), plan));
+            return message_from<schema::CloudPlan>(shown_plan(on.with.db.read(), plan)).map([&](const auto& shown) {
+              return changed(shown, [&](schema::CloudPlan::Builder out) {
+                fill(out.initConsequences(count(plan.destroyed)), plan.destroyed);
+                out.setDigest(digest_of(plan.destroyed));
+              });
+            });
           });
         });
       },

@@ -5,6 +5,7 @@
 #include "actors/cloud/cloud_view.hpp"
 #include "actors/messaging/settle_store.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "backends/cloud/ceph_services.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/certificate.hpp"
@@ -57,6 +58,7 @@ outcome<operation_record> begin_job(job_context& asked, job_set& jobs, cloud_hos
   }
   auto plan = TRY(asked.blocking([&] { return plan_change(host, request); }));
   if (!plan.found.problems.empty()) return fail(fault::invalid, joined(plan.found.problems, "; "));
+  TRY(check_confirmed(*asked.head, plan.destroyed));
   TRY(store_spec(asked, plan, no_other_job));
   fails_at_point("cloud.init/accepted");
   if (!plan.founder_name.empty()) TRY(host.found_cluster(asked, plan.founder_name, plan.founder_address));
@@ -71,11 +73,13 @@ outcome<operation_record> begin_job(job_context& asked, job_set& jobs, cloud_hos
       return fail(fault::busy, "Another member has started to change the cloud");
     return stored ? run_stored_job(host, job) : stored;
   };
-  jobs.begin(
-      {.kind = "cloud." + request.action, .description = plan.description, .entity = "cloud", .head = asked.head}, run,
-      [begun](const outcome<operation_record>& operation) {
-        if (!operation) begun(operation);
-      });
+  jobs.begin({.kind = "cloud." + request.action,
+              .description = plan.description,
+              .entity = "cloud",
+              .head = without_demands(asked.head)},
+             run, [begun](const outcome<operation_record>& operation) {
+               if (!operation) begun(operation);
+             });
   return begun.get();
 }
 

@@ -211,7 +211,8 @@ outcome<job_request> plan_job(services& with, const envelope<schema::ClusterMemb
        .metadata = dump_json(nlohmann::json{{"mode", mode}})},
       {},
       [restores, mode = mode](job_context& job) { return (restores ? restore_member : evacuate_member)(job, mode); }};
-  if (request.head->plan && mode != "skip") out.plan = restores ? plan_return(records) : plan_evacuation(records, mode);
+  if ((request.head->plan || !request.head->demands.plan.empty()) && mode != "skip")
+    out.plan = restores ? plan_return(records) : plan_evacuation(records, mode);
   return out;
 }
 

@@ -140,6 +140,8 @@ outcome<batch> plan_member_group(const snapshot& records, const header& head, co
   batch out{{}, {}, {member_group_event(head, request.what, before, after)}};
   mark_roster(out, records);
   if (!before.name.empty() && before.name != after.name) out.writes.push_back(erase(table::member_groups, before.name));
+  if (!before.name.empty() && !after.name.empty())
+    out.renames.push_back({table::member_groups, before.name, after.name});
   if (!after.name.empty())
     out.writes.push_back(put(table::member_groups, after.name, message<schema::MemberGroup>::make([&](auto g) {
                                g.setDescription(after.description);

@@ -7,6 +7,7 @@
 #include "actors/records/member_parts.hpp"
 #include "actors/records/move_records.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/trash_records.hpp"
 #include "persist/keys.hpp"
 #include "persist/migrations.hpp"
 #include "persist/origins.hpp"
@@ -95,6 +96,16 @@ void keep_own_things(batch& into, const snapshot& records, table where) {
   }
 }
 
+// The members that stay take over the entries on shared pools.
+void keep_own_trash(batch& into, const snapshot& records) {
+  for (auto& entry : all_trash(records))
+    entry.read([&](schema::TrashEntry::Reader e) {
+      bool stays = view(e.getLocation()) == own_location(records) && e.getHolders().size() == 0;
+      auto here = changed(entry, [](auto r) { r.setLocation(location_of_member(0)); });
+      into.writes.push_back(stays ? put(table::trash, text(e.getId()), here) : erase(table::trash, text(e.getId())));
+    });
+}
+
 // This member may have the only copy of their files.
 void keep_own_images(batch& into, const snapshot& records) {
   for (auto& key : keys_of(records, table::images))
@@ -155,6 +166,9 @@ outcome<void> check_may_join(const snapshot& records, bool as_witness) {
       return fail(fault::in_use,
                   "A witness must have no storage pools or networks; this server has \"" + names.front() + '"');
   if (auto good = check_at_rest(records, {"pool.", "network.", "instance.", "volume."}); !good) return good;
+  if (!keys_of(records, table::trash).empty())
+    return fail(fault::in_use,
+                "A server must have an empty trash to join a cluster: troupe trash empty --all-projects");
   auto things = things_at(records, own_location(records));
   if (things.empty()) return {};
   return fail(fault::in_use, "A server must have no instances or custom volumes to join a cluster; this one has \"" +
@@ -192,6 +206,7 @@ batch dissolving_batch(const snapshot& records) {
       out.writes.push_back({where, key, as_kept(where, *records.get(own_table(where), key))});
   keep_own_things<schema::InstanceSpec>(out, records, table::instances);
   keep_own_things<schema::VolumeSpec>(out, records, table::custom_volumes);
+  keep_own_trash(out, records);
   keep_own_listeners<schema::NetworkForward>(out, records, network_tables().forwards);
   keep_own_listeners<schema::NetworkLoadBalancer>(out, records, network_tables().load_balancers);
   return out;

@@ -7,9 +7,11 @@
 #include "actors/cluster/rebalancing.hpp"
 #include "actors/cluster/volume_journey.hpp"
 #include "actors/messaging/cluster_view.hpp"
+#include "actors/operations/consequences.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/error_record.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "messages/try.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -26,6 +28,10 @@ struct moves_data {
   size_t copies = 0; // of custom volumes, that transfer now
 };
 using moves_ptr = std::shared_ptr<moves_data>;
+
+consequences consequences_of_job(const services& with, const job_request& request) {
+  return consequences_of(with.db.read(), {.before = steps_of_plan(request.plan)});
+}
 
 operation_record forecast_of(const services& with, const job_request& request) {
   auto& live = request.operation;
@@ -52,7 +58,13 @@ void start_job(const moves_ptr& me, outcome<job_request> request,
                const std::function<void(const outcome<operation_record>&)>& then) {
   if (!request) return then(tl::unexpected{request.error()});
   auto& live = request->operation;
-  if (live.head->plan) return then(forecast_of(me->with, *request));
+  auto good = check_demands(me->with.db.read(), live.head->demands);
+  if (good && !live.head->demands.plan.empty())
+    good = check_confirmed(*live.head, consequences_of_job(me->with, *request));
+  if (!good) return then(tl::unexpected{good.error()});
+  if (live.head->plan)
+    return then(with_consequences(forecast_of(me->with, *request), consequences_of_job(me->with, *request)));
+  live.head = without_demands(live.head);
   if (live.entity.starts_with("cluster") &&
       std::ranges::count(me->jobs->active(), live.entity, &job_set::active_job::entity) > 0)
     return then(fail(fault::busy, why_busy(live.kind)));

@@ -90,6 +90,10 @@ constexpr config_key project_rows[] = {
     {"restricted.networks.zones", forms::domains, "", "Domains in which the project may create network zones; empty: none"},
     {"restricted.snapshots", forms::text, "block", "Snapshots", block_or_allow},
     {"restricted.virtual-machines.lowlevel", forms::text, "block", "raw.qemu", block_or_allow},
+    {"trash.expiry", forms::span, "1d", "How long deleted data stays in the trash; 0d: there is no trash"},
+    {"trash.mode", forms::text, "implicit",
+     "What goes to the trash: what a prune or a revert deletes, or also all that is deleted, restored, rebuilt or refreshed",
+     {.choices = "implicit all"}},
     {"user.*", forms::text, "", "Free-form user data"},
 };
 // clang-format on

@@ -1,6 +1,7 @@
 #include "actors/events/event_filter.hpp"
 
 #include "actors/records/lifecycle_event.hpp"
+#include "messages/percent.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -130,7 +131,13 @@ outcome<event_matcher> event_matcher::parse(const event_filter& filter) {
 
 bool event_matcher::everything() const {
   return subjects_.empty() && types_ == 0xff && least_level_ == schema::Event::Level::DEBUG && operation_.empty() &&
-         principal_.empty();
+         principal_.empty() && !reader_;
+}
+
+event_matcher event_matcher::for_reader(const principal& who) const {
+  auto out = *this;
+  if (who.level != trust::full) out.reader_ = std::make_shared<const principal>(who);
+  return out;
 }
 
 bool event_matcher::fits(const event_facts& facts, size_t parts) const {
@@ -144,6 +151,7 @@ bool event_matcher::fits(const event_facts& facts, size_t parts) const {
 }
 
 bool event_matcher::matches(const event_facts& facts) const {
+  if (reader_ && facts.kind == "project" && !reader_->knows(percent_decoded(facts.name).value_or(""))) return false;
   return wants(facts.type) && facts.level >= least_level_ &&
          (operation_.empty() || operation_ == facts.operation || std::ranges::count(facts.ancestors, operation_) > 0) &&
          (principal_.empty() || principal_ == facts.principal) && fits(facts, parts_max);

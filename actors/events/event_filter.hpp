@@ -1,5 +1,6 @@
 #pragma once
 
+#include "messages/envelope.hpp"
 #include "messages/error.hpp"
 #include "messages/event.capnp.h"
 
@@ -43,6 +44,10 @@ public:
   /// fault::invalid, with the offending word: malformed subjects, unknown types, too many of them.
   static outcome<event_matcher> parse(const event_filter& filter);
 
+  /// The events about projects are in project default, and match only those that the reader knows.
+  event_matcher for_reader(const principal& who) const;
+  const principal& reader() const { return reader_ ? *reader_ : internal_header()->who; }
+
   bool matches(const event_facts& facts) const;
   bool everything() const;
   bool wants(schema::Event::Type type) const { return types_ >> static_cast<unsigned>(type) & 1; }
@@ -62,6 +67,7 @@ private:
   uint8_t types_ = 0; // bits by schema::Event::Type
   schema::Event::Level least_level_ = schema::Event::Level::DEBUG;
   std::string operation_, principal_;
+  std::shared_ptr<const principal> reader_; // null: an administrator
 };
 
 } // namespace troupe

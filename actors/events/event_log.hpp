@@ -11,6 +11,9 @@ struct log_line {
   std::string text;
 };
 
+/// Stored events have been replaced, so their copies in memory are dropped. -> unit
+struct events_rewritten {};
+
 /// The EVENTS actor: tells subscribers what was committed, in order, from memory while they keep up and from the disk
 /// when they do not. Never in the writer's way.
 /// (open_subscription) -> subscription_ptr; (list_durables) -> durable_list; (find_durable) -> durable_facts;

@@ -54,6 +54,7 @@ sure_promise open(const log_ptr& log, const open_subscription& request) {
   };
   auto wanted = event_matcher::parse(request.filter);
   if (!wanted) return refuse(wanted.error());
+  wanted = wanted->for_reader(request.head->who);
   if (log->clients.size() >= readers_max) return refuse({fault::busy, "There are too many subscribers"});
   if (request.snapshot && (request.start != start_at::now || !request.durable.empty()))
     return refuse({fault::invalid, "A subscription that starts with a snapshot cannot have a cursor or a name"});
@@ -79,6 +80,10 @@ caf::behavior event_log(caf::event_based_actor* self, services& with) {
       [log](const committed_ptr& done) {
         for (auto& event : done->events) log->ring.append(event);
         schedule_fan_out(*log);
+      },
+      [log](events_rewritten) -> answers<void> {
+        log->ring.skip_to(log->ring.last());
+        return {};
       },
       [log](fan_out) {
         log->fanning_out = false;

@@ -6,6 +6,7 @@
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
 #include "actors/resources/hooks.hpp"
+#include "actors/resources/secrets.hpp"
 #include "messages/json.hpp"
 #include "runtime/base/text.hpp"
 
@@ -102,6 +103,7 @@ public:
       if (kind.in_project() && !hooks_of(kind).secret_field) add_resources(kind);
     for (auto& source : row_sources)
       from_.scan(source.where, "", [&](std::string_view key, std::string_view bytes) {
+        if (!may_see(address_of_record({source.where, std::string{key}}, bytes))) return true;
         auto slash = source.in_project ? key.find('/') : key.npos;
         auto project = slash == key.npos ? std::string_view{"default"} : key.substr(0, slash);
         auto name = slash == key.npos ? key : key.substr(slash + 1);
@@ -116,11 +118,19 @@ public:
   }
 
 private:
+  bool may_see(const resource_address& it) const {
+    return visibility_of(wanted_.reader(), it.project, it.path) != visibility::none;
+  }
+
   void add_resources(const resource_kind& kind) {
     from_.scan(table_of(kind), "", [&](std::string_view key, std::string_view bytes) {
+      auto address = address_of_record({table_of(kind), std::string{key}}, bytes);
+      if (!may_see(address)) return true;
       auto show = [&] {
         std::string json;
-        read_spec(kind, bytes, [&](auto spec) { write_json(json, spec); });
+        read_spec(kind, bytes, [&](auto spec) {
+          read_as_seen_by(wanted_.reader(), address, spec, [&](auto shown) { write_json(json, shown); });
+        });
         return json;
       };
       return add(schema::Event::Type::LIFECYCLE, kind.event_prefix(), key.substr(0, key.find('/')),
@@ -168,13 +178,8 @@ outcome<snapshot_rows> read_rows(const snapshot& from, const event_matcher& want
   return row_reader{from, wanted, bytes_max}.run();
 }
 
-std::vector<message<schema::Event>> entity_history(const snapshot& from, std::string_view kind,
-                                                   std::string_view project, std::string_view name, uint64_t before,
-                                                   size_t count_max) {
-  history_search search{{.wanted = *event_matcher::parse({}),
-                         .entity = history_prefix(kind, project, name),
-                         .before = before,
-                         .count_max = count_max}};
+std::vector<message<schema::Event>> entity_history(const snapshot& from, history_query query) {
+  history_search search{std::move(query)};
   while (search.go_on(from)) { // without a filter it looks at little more than it finds
   }
   return {search.found().begin(), search.found().end()};

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/events/event_history.hpp"
 #include "actors/events/event_position.hpp"
 
 namespace troupe {
@@ -27,9 +28,7 @@ struct snapshot_rows {
 /// fault::too_large beyond `bytes_max`.
 outcome<snapshot_rows> read_rows(const snapshot& from, const event_matcher& wanted, size_t bytes_max);
 
-/// The newest `count_max` events of an entity before `before` (0: the end), oldest first.
-std::vector<message<schema::Event>> entity_history(const snapshot& from, std::string_view kind,
-                                                   std::string_view project, std::string_view name, uint64_t before,
-                                                   size_t count_max);
+/// The whole search, for a query that names an entity.
+std::vector<message<schema::Event>> entity_history(const snapshot& from, history_query query);
 
 } // namespace troupe

@@ -87,21 +87,21 @@ outcome<void> apply_sink(resource_change& change) {
                           : outcome<void>{};
 }
 
-std::vector<std::string> secret_names(const resource_view& sink) {
+std::vector<std::string> sink_secret_keys(const resource_view& sink) {
   std::vector<std::string> out;
   for (auto secret : sink.spec.as<schema::SinkSpec>().getSecrets()) out.push_back(text(secret.getKey()));
   return out;
 }
 
 void show_sink(const resource_view& sink, std::string& json) {
-  write_string_list(json, "secrets", secret_names(sink));
+  write_string_list(json, "secrets", sink_secret_keys(sink));
   if (!sink.with_state) return;
   write_json_name(json, "state");
   json += to_json(state_of_sink(sink.with, sink.records, view(sink.spec.as<schema::SinkSpec>().getName())));
 }
 
 void show_sink_on_bus(const resource_view& sink, capnp::DynamicStruct::Builder out) {
-  set_strings(out, "secrets", secret_names(sink));
+  set_strings(out, "secrets", sink_secret_keys(sink));
 }
 
 } // namespace

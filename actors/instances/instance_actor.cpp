@@ -9,6 +9,7 @@
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/instance_snapshot.hpp"
+#include "actors/instances/instance_trash.hpp"
 #include "actors/instances/instance_undo.hpp"
 #include "actors/instances/instance_volume_notes.hpp"
 #include "actors/instances/lxcfs.hpp"
@@ -62,6 +63,7 @@ void submit(const instance_ptr& me, const std::shared_ptr<saga>& work, const ope
 
 void begin(const instance_ptr& me, const planner& plan, const operation_promise& promise, bool exclusive) {
   auto work = plan();
+  if (auto kept = work ? keep_in_trash(me->with, **work) : outcome<void>{}; !kept) work = tl::unexpected{kept.error()};
   if (!work) {
     promise.deliver(work.error());
     return serve_next(me);
@@ -240,6 +242,9 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
       },
       [me](const change_volume_notes& request) {
         return change(me, [me, request] { return plan_volume_notes(*me, request); });
+      },
+      [me](const restore_from_trash& request) {
+        return change(me, [me, request] { return plan_restore_in_place(*me, request); });
       },
       [me](const delete_instance& request) { return delete_unless_guarded(me, request); },
       [me](const move_began& move) {

@@ -139,6 +139,7 @@ outcome<std::shared_ptr<saga>> plan_backup_change(const instance_data& me, const
   auto to = backup_key(me.project, me.name, name);
   if (records.get(backups_table, to)) return fail(fault::already_exists, "Backup \"" + name + "\" already exists");
   plan->commit.conditions.push_back(absent(backups_table, to));
+  plan->commit.renames.push_back({backups_table, backup_key(me.project, me.name, view(request->getName())), to});
   plan->commit.writes.push_back(put(backups_table, to, changed(*kept, [&](auto b) { b.setName(name); })));
   plan->commit.events.push_back(lifecycle_event(*request.head, "instance", me.name, "instance-backup-renamed",
                                                 backup_url_of(me, name), {{"old_name", text(request->getName())}}));

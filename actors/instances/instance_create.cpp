@@ -1,3 +1,4 @@
+#include "actors/instances/instance_create.hpp"
 #include "actors/config/id_exceptions.hpp"
 #include "actors/config/instance_nics.hpp"
 #include "actors/config/instance_types.hpp"
@@ -15,6 +16,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/resources/secrets.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "backends/instance/qemu/guest_hardware.hpp"
@@ -269,13 +271,17 @@ outcome<std::shared_ptr<saga>> make_saga(const envelope<schema::CreateInstance>&
                                                 "/1.0/instances/" + whom.name,
                                                 {{"type", std::string{word_of(it.type)}}, {"storage-pool", pool}}));
   if (from.from) copy_snapshots(*plan, it, *from.from, overrides);
+  if (from.from)
+    copy_declared_secrets(plan->commit, it.records,
+                          request.body.read([](auto post) { return text(post.getSource().getProject()); }),
+                          whom.project);
   it.bind(*plan);
   return plan;
 }
 
-outcome<std::shared_ptr<saga>> plan_instance(const services& with, const envelope<schema::CreateInstance>& request,
-                                             uint64_t id, bool restored) {
-  auto records = with.db.read();
+outcome<std::shared_ptr<saga>> plan_instance(const services& with, const snapshot& records,
+                                             const envelope<schema::CreateInstance>& request, uint64_t id,
+                                             bool restored) {
   auto& head = *request.head;
   return request.body.read([&](schema::CreateInstance::Reader post) -> outcome<std::shared_ptr<saga>> {
     auto wanted = read_draft(head, post);
@@ -303,12 +309,17 @@ outcome<std::shared_ptr<saga>> plan_instance(const services& with, const envelop
 
 outcome<std::shared_ptr<saga>> plan_create(const services& with, const envelope<schema::CreateInstance>& request,
                                            uint64_t id) {
-  return plan_instance(with, request, id, false);
+  return plan_instance(with, with.db.read(), request, id, false);
 }
 
 outcome<std::shared_ptr<saga>> plan_recreate(const services& with, const envelope<schema::CreateInstance>& request,
                                              uint64_t id) {
-  return plan_instance(with, request, id, true);
+  return plan_instance(with, with.db.read(), request, id, true);
+}
+
+outcome<std::shared_ptr<saga>> preview_create(const services& with, const snapshot& records,
+                                              const envelope<schema::CreateInstance>& request) {
+  return plan_instance(with, records, request, 0, false);
 }
 
 } // namespace troupe

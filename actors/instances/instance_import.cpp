@@ -8,6 +8,7 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "backends/image/archives.hpp"
@@ -226,6 +227,7 @@ outcome<std::shared_ptr<saga>> plan_import(const services& with, const import_ba
   auto options = TRY(adopt_options(records, pool, notes.config));
   auto record_now = complete_record(work, with, records, request, taken, notes);
   if (request.found) {
+    work.commit.writes.push_back(put_id({table::instances, record}, continued_id(request.head->former_id)));
     if (auto done = take_found(work, request, record_now); !done) return tl::unexpected{done.error()};
     return plan;
   }

@@ -10,6 +10,7 @@
 #include "actors/records/network_records.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "actors/records/root_volumes.hpp"
+#include "actors/resources/secrets.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "messages/rights.hpp"
@@ -162,6 +163,7 @@ void tell(saga& plan, const planned_move& m, const header& head) {
   if (m.changes_project()) {
     auto arrived = head;
     arrived.project = m.to.project;
+    copy_declared_secrets(plan.commit, m.me.with.db.read(), m.from.project, m.to.project);
     events.push_back(lifecycle_event(arrived, "instance", m.to.name, "instance-created", url,
                                      {{"type", std::string{word_of(m.me.type)}}, {"storage-pool", m.to.pool}}));
     events.push_back(lifecycle_event(head, "instance", m.from.name, "instance-deleted", m.me.url()));

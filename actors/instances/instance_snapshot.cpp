@@ -109,6 +109,7 @@ outcome<std::shared_ptr<saga>> plan_renaming(const instance_data& me, const snap
       erase(table::snapshots, snapshot_key(me.project, me.name, text(request->getName()))),
       put(table::snapshots, key, changed(taken, [&](auto s) { s.setName(text(request->getNewName())); })),
   };
+  plan->commit.renames.push_back({table::snapshots, plan->commit.writes.front().key, key});
   plan->commit.events.push_back(lifecycle_event(*request.head, "instance", me.name, "instance-snapshot-renamed",
                                                 url_of(me, text(request->getNewName())),
                                                 {{"old_name", text(request->getName())}}));

@@ -8,6 +8,7 @@
 #include "actors/instances/instance_import.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/instance_snapshot.hpp"
+#include "actors/instances/instance_trash.hpp"
 #include "actors/instances/instance_volumes.hpp"
 #include "actors/instances/instance_waves.hpp"
 #include "actors/instances/lxcfs.hpp"
@@ -90,7 +91,7 @@ void reserve_unfinished(const instances_ptr& all) {
     if (!record) return true;
     auto [kind, entity] = record->read([](auto op) { return std::pair{text(op.getKind()), text(op.getEntity())}; });
     if (kind != "instance.create" && kind != "instance.import" && kind != "instance.recover" &&
-        kind != "instance.arrive" && kind != "instance.takeover")
+        kind != "instance.arrive" && kind != "instance.takeover" && kind != "instance.undelete")
       return true;
     auto key = entity.substr(entity.find('/') + 1);
     all->reserved.insert(key);
@@ -349,6 +350,10 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
       [all](const envelope<schema::InstanceArrival>& request) { return create(all, plan_arrival(all->with, request)); },
       [all](const envelope<schema::InstanceTakeover>& request) {
         return create(all, plan_takeover(all->with, request));
+      },
+      [all](const restore_from_trash& request) {
+        auto plan = plan_undelete(all->with, all->with.db.read(), request, new_id());
+        return create(all, plan);
       },
       [all](ceph_disk_unused) { release_unused_ceph_disks(all->self, all->with); },
       [all](const instance_request& what) { return to_instance_actor(all, what); },

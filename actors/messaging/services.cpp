@@ -18,8 +18,9 @@ constexpr caf::atom_value names[] = {
     caf::atom("resources"), caf::atom("instances"), caf::atom("server"),     caf::atom("sinks"),
     caf::atom("certs"),     caf::atom("scheduler"), caf::atom("backups"),    caf::atom("idents"),
     caf::atom("members"),   caf::atom("news"),      caf::atom("follower"),   caf::atom("moves"),
-    caf::atom("lease"),     caf::atom("cloud"),     caf::atom("usage"),      caf::atom("doors"),
-    caf::atom("apply"),     caf::atom("acme"),      caf::atom("rest_door"),  caf::atom("bus_door"),
+    caf::atom("lease"),     caf::atom("cloud"),     caf::atom("usage"),      caf::atom("trash"),
+    caf::atom("doors"),     caf::atom("apply"),     caf::atom("acme"),       caf::atom("rest_door"),
+    caf::atom("bus_door"),
 };
 static_assert(std::size(names) == role_count);
 

@@ -43,13 +43,14 @@ enum class role : uint8_t {
   lease,
   cloud,
   usage,
+  trash,
   doors, // from here on the gateway's actors; this one has the listeners
   apply,
   acme,
   rest_door,
   bus_door,
 };
-constexpr size_t role_count = 28;
+constexpr size_t role_count = 29;
 
 // Only declared: nearly every actor includes this header, and would be compiled again when one of them changes.
 class image_store;

@@ -92,7 +92,8 @@ outcome<void> validate_network_name(const resource_change& change) {
 
 outcome<void> check_unused(const snapshot& records, const network_id& id) {
   auto users = users_of_network(records, id.project, id.name);
-  return users.empty() ? outcome<void>{} : fail(fault::in_use, "The network is currently in use by " + users.front());
+  return users.empty() ? outcome<void>{}
+                       : fail(fault::in_use, "The network is currently in use by " + users.front(), users.front());
 }
 
 outcome<void> check_beside(driver_lookup drivers, const managed_network& it, const managed_network& other) {

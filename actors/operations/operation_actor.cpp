@@ -6,6 +6,7 @@
 #include "actors/operations/unstored_results.hpp"
 #include "actors/records/event_cause.hpp"
 #include "actors/records/records.hpp"
+#include "actors/records/visibility.hpp"
 #include "runtime/test_points.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -236,6 +237,7 @@ void undo(operation_ptr op, size_t steps, error why, state how) {
 // Who wants to undo says so in the journal first. A commit that is still on its way then fails; or it was there first,
 // or somebody else is undoing already, and this fails.
 void begin_undo(operation_ptr op, size_t steps, error why, state how) {
+  why = shown_error(op->head->who, std::move(why));
   op->now = phase::undoing;
   op->record = with_cancel(op->record, effect::NO);
   if (steps == 0) return end(op, how, {}, std::move(why));

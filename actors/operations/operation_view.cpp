@@ -2,8 +2,10 @@
 
 #include "actors/operations/summed_progress.hpp"
 #include "actors/records/records.hpp"
+#include "actors/records/visibility.hpp"
 #include "messages/json.hpp"
 #include "messages/json_text.hpp"
+#include "messages/percent.hpp"
 
 namespace troupe {
 namespace {
@@ -29,6 +31,16 @@ void fill_restriction(schema::OperationPlan::Restriction::Builder into, const er
   into.setCode(std::string{to_string(why.code)});
   into.setMessage(why.message);
   into.setEntity(why.entity);
+}
+
+void hide_consequence(const principal& who, schema::Consequence::Builder one) {
+  if (one.asReader().getAction() == "create" ||
+      may_see_url(who, percent_decoded(view(one.asReader().getUrl())).value_or("")))
+    return;
+  one.disownProject();
+  one.disownName();
+  one.disownUrl();
+  one.disownId();
 }
 
 } // namespace
@@ -82,6 +94,8 @@ message<schema::OperationPlan> plan_of(const operation_record& forecast) {
       out.setEntity(op.getEntity());
       out.setSteps(op.getSteps());
       out.setMayCancel(op.getMayCancel());
+      out.setConsequences(op.getPlan().getConsequences());
+      out.setDigest(op.getPlan().getDigest());
       out.setAtRestart(op.getPlan().getAtRestart());
       out.setNeedsRestart(op.getPlan().getAtRestart().size() > 0);
       auto restrictions = op.getPlan().getRestrictions();
@@ -97,6 +111,24 @@ message<schema::OperationPlan> plan_of(const operation_record& forecast) {
 message<schema::OperationPlan> plan_of(const error& refusal) {
   return message<schema::OperationPlan>::make(
       [&](schema::OperationPlan::Builder out) { fill_restriction(out.initRestrictions(1)[0], refusal); });
+}
+
+operation_record shown_operation(const principal& who, const operation_record& record) {
+  if (who.level == trust::full) return record;
+  return changed(record, [&](schema::Operation::Builder op) {
+    constexpr std::string_view project = "project/";
+    if (auto entity = view(op.asReader().getEntity());
+        entity.starts_with(project) && !who.knows(entity.substr(project.size())))
+      op.setEntity("project");
+    for (auto step : op.getSteps()) {
+      auto args = to_map(step.asReader().getArgs());
+      if ((args.contains("project") && !who.knows(args["project"])) ||
+          (args["url"].starts_with("/1.0") && !may_see_url(who, percent_decoded(args["url"]).value_or(""))))
+        step.disownArgs();
+    }
+    if (op.hasPlan())
+      for (auto one : op.getPlan().getConsequences()) hide_consequence(who, one);
+  });
 }
 
 } // namespace troupe

@@ -17,4 +17,7 @@ message<schema::OperationPlan> plan_of(const error& refusal);
 /// Ids of an entity's operations that are still kept, oldest first.
 std::vector<std::string> operations_of(const snapshot& records, std::string_view entity);
 
+/// An operation or a forecast without the names of the resources that the caller may not see.
+operation_record shown_operation(const principal& who, const operation_record& record);
+
 } // namespace troupe

@@ -4,12 +4,14 @@
 #include "actors/messaging/child_set.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/settle_store.hpp"
+#include "actors/operations/consequences.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/job_kinds.hpp"
 #include "actors/operations/live_starts.hpp"
 #include "actors/operations/operation_claims.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/pins.hpp"
+#include "actors/operations/saga_demands.hpp"
 #include "actors/operations/saga_owners.hpp"
 #include "actors/operations/unstored_results.hpp"
 #include "actors/records/event_cause.hpp"
@@ -157,9 +159,12 @@ caf::actor begin(const operations_ptr& all, const std::shared_ptr<const saga>& w
 answers<operation_record> forecast(const operations_ptr& all, const saga& what) {
   auto promise = promise_of(all->self);
   auto [id, location] = new_operation_id(all->with);
-  auto record = make_forecast(what, id, location, all->with.db.read());
-  promise.deliver(record);
-  if (what.owner) send(all->self, what.owner, operation_ended{id_of(record), true});
+  auto records = all->with.db.read();
+  auto record = with_consequences(make_forecast(what, id, location, records), consequences_of(records, what));
+  validate_commit(all->self, all->with, what, [all, promise, record, owner = what.owner](const outcome<void>& valid) {
+    answer(promise, valid.map([&] { return record; }));
+    if (valid && owner) send(all->self, owner, operation_ended{id_of(record), true});
+  });
   return promise;
 }
 
@@ -195,8 +200,9 @@ std::optional<std::string> unfinished_of(const operations_ptr& all, const std::s
 }
 
 answers<operation_record> begin_or_refuse(const operations_ptr& all, const begin_saga& request) {
-  auto plan = request.what();
-  auto& what = *plan;
+  auto plan = bind_to_demands(all->with.db.read(), request.what());
+  if (!plan) return plan.error();
+  auto& what = **plan;
   if (!saga_kinds().contains(what.kind)) return error{fault::internal, "Unknown saga kind: " + what.kind};
   if (what.head->plan) return forecast(all, what);
   all->unstored.store_all(); // or a restart would undo those operations again, on top of this one
@@ -204,7 +210,7 @@ answers<operation_record> begin_or_refuse(const operations_ptr& all, const begin
     return error{fault::busy, "Too many operations are running; try again later"};
   if (auto before = unfinished_of(all, what.entity); before && !is_forced_stop(what))
     return refuse_until_settled(all, *before);
-  return hand_over(all->self, begin(all, plan), request);
+  return hand_over(all->self, begin(all, *plan), request);
 }
 
 // A job must be known after a crash, so it begins only when it is stored.
@@ -220,6 +226,7 @@ operation_promise begin_when_stored(const operations_ptr& all, const operation_r
 
 // A token is looked up in the database, and a client may use it as soon as it has it.
 answers<operation_record> begin_listed(const operations_ptr& all, const begin_live& request) {
+  if (auto good = check_live_demands(all->with.db.read(), *request.head); !good) return good.error();
   auto [id, location] = new_operation_id(all->with);
   auto record = with_ancestors(all, make_record(request, id, location), *request.head, true);
   if (find_job_kind(request.kind)) return begin_when_stored(all, record);

@@ -101,6 +101,7 @@ constexpr step_kind rows[] = {
 // The kinds of sagas besides those of the resource kinds.
 constexpr std::string_view sagas[] = {
     "apply.document",
+    "apply.release",
     "apply.revert",
     "auth.identity",
     "backup.create",
@@ -133,6 +134,7 @@ constexpr std::string_view sagas[] = {
     "instance.start",
     "instance.stop",
     "instance.takeover",
+    "instance.undelete",
     "instance.unfreeze",
     "instance.update",
     "pool.create",
@@ -145,6 +147,7 @@ constexpr std::string_view sagas[] = {
     "snapshot.prune",
     "snapshot.rename",
     "snapshot.update",
+    "trash.delete",
     "volume.backup.create",
     "volume.backup.delete",
     "volume.backup.rename",
@@ -159,6 +162,7 @@ constexpr std::string_view sagas[] = {
     "volume.snapshot.delete",
     "volume.snapshot.rename",
     "volume.snapshot.update",
+    "volume.undelete",
     "volume.update",
 };
 

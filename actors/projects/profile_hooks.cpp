@@ -126,12 +126,14 @@ outcome<void> check_users_in(const snapshot& records, const std::string& project
 }
 
 /// Whether all who name the profile may have it as it will be, and the marks for the commit.
-outcome<batch> admit_profile(const snapshot& records, const std::string& home, const std::string& name,
-                             const message<schema::ProfileSpec>& after) {
+outcome<batch> admit_profile(const snapshot& records, const principal& who, const std::string& home,
+                             const std::string& name, const message<schema::ProfileSpec>& after) {
   std::vector<write> changed{put(table::profiles, in_project(home, name), after)};
   expander now{records}, as_if{records, changed};
   for (auto& project : projects_with_profiles_of(records, home))
-    TRY(check_users_in(records, project, name, now, as_if));
+    if (auto good = check_users_in(records, project, name, now, as_if); !good)
+      return who.knows(project) ? tl::unexpected{good.error()}
+                                : fail(good.error().code, "The change conflicts with an instance of another project");
   return changed_rules(records, home);
 }
 
@@ -175,9 +177,10 @@ void adopt_orphans(resource_change& change, const message<schema::ProfileSpec>& 
   if (!find_missing_profiles(change.plan.commit, change.records) ||
       users_of_profile(change.records, project, name).empty())
     return;
-  change.plan.admit = [project, name, record, first = change.plan.admit](const snapshot& now) -> outcome<batch> {
+  change.plan.admit = [who = change.who(), project, name, record,
+                       first = change.plan.admit](const snapshot& now) -> outcome<batch> {
     if (first) TRY(first(now));
-    return admit_profile(now, project, name, record);
+    return admit_profile(now, who, project, name, record);
   };
   change.plan.after = steps_of_users(change.records, project, name, false);
 }
@@ -188,7 +191,9 @@ outcome<void> apply_profile(resource_change& change) {
   auto record = message<schema::ProfileSpec>::from_bytes(change.stored());
   bool removes = change.is(change_verb::REMOVE);
   if (change.updates()) {
-    plan.admit = [project, name, record](const snapshot& now) { return admit_profile(now, project, name, record); };
+    plan.admit = [who = change.who(), project, name, record](const snapshot& now) {
+      return admit_profile(now, who, project, name, record);
+    };
     bool reseeds = changes_seed(to_map(change.before.as<schema::ProfileSpec>().getConfig()),
                                 record.read([](auto after) { return to_map(after.getConfig()); }));
     plan.after = steps_of_users(change.records, project, name, reseeds);

@@ -9,6 +9,7 @@
 #include "actors/records/names.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/resources/hooks.hpp"
+#include "actors/resources/secrets.hpp"
 
 namespace troupe {
 namespace {
@@ -153,6 +154,9 @@ outcome<void> vacate_name(resource_change& change) {
     if (is_empty(now, name)) return changed_rules(now, name);
     return fail(fault::in_use, std::string{"Only empty projects can be "} + (removes ? "removed" : "renamed"));
   };
+  erase_all(commit, change.records, table::documents, change.name() + '/');
+  erase_all(commit, change.records, table::counters, declared_secret_key(change.name()));
+  if (!removes) copy_declared_secrets(commit, change.records, change.name(), change.new_name());
   follow_project_change(commit, change.records, change.name(), removes ? "" : change.new_name());
   auto from = in_project(change.name(), "default"), to = in_project(change.new_name(), "default");
   auto profile = load<schema::ProfileSpec>(change.records, table::profiles, from);

@@ -88,6 +88,15 @@ constexpr cluster_feature cluster_features[] = {
     {16, "This type of sink", table::sinks, has_sink_of_16},
     {16, "A bearer identity", table::identities, [](auto& one) { return one.key.starts_with("bearer/"); }},
     {apply_format, "An apply", table::counters, [](auto& one) { return one.key.starts_with(applied_prefix); }},
+    {17, "The trash", table::projects,
+     [](auto& one) {
+       auto config = config_in(message<schema::ProjectSpec>::from_bytes(*one.value));
+       return config.contains("trash.mode") || config.contains("trash.expiry");
+     }},
+    {17, "security.protection.delete of a volume", table::custom_volumes,
+     [](auto& one) {
+       return config_in(message<schema::VolumeSpec>::from_bytes(*one.value)).contains("security.protection.delete");
+     }},
     {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
 

@@ -70,6 +70,16 @@ void write_lifecycle(std::string& out, schema::Event::Reader event, bool with_ch
   out += '}';
 }
 
+void write_resource_id(std::string& out, schema::Event::Reader event) {
+  write_json_name(out, "resource_id");
+  write_json_string(out, view(event.getResourceId()));
+  write_json_name(out, "resource_version");
+  out += std::to_string(event.getResourceVersion());
+  if (event.getParentId().size() == 0) return;
+  write_json_name(out, "parent_id");
+  write_json_string(out, view(event.getParentId()));
+}
+
 // An operation that a restart has interrupted has the code `cancelled`, but not that state.
 void write_failure(std::string& out, schema::Operation::Reader op) {
   auto code = static_cast<fault>(op.getError().getCode());
@@ -182,6 +192,7 @@ std::string event_json(schema::Event::Reader event, std::string_view cursor, boo
     write_json_name(out, "project");
     write_json_string(out, view(event.getProject()));
   }
+  if (!cursor.empty() && event.hasResourceId()) write_resource_id(out, event);
   if (!cursor.empty()) {
     write_json_name(out, "cursor");
     write_json_string(out, cursor);

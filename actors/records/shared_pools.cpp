@@ -41,9 +41,11 @@ outcome<void> check_no_user_elsewhere(const snapshot& records, const volume_plac
     auto location = location_in(table::instances, user.bytes());
     auto state = user.read([&](auto s) { return members.status_of(s); }).read([](auto s) { return s.getState(); });
     if (!members.is_here(location) && state != schema::InstanceStatus::State::STOPPED)
-      return fail(fault::in_use, "The storage volume is in use by the instance \"" +
-                                     user.read([](auto s) { return text(s.getName()); }) + "\" on cluster member \"" +
-                                     members.name_at(location) + '"');
+      return fail(fault::in_use,
+                  "The storage volume is in use by the instance \"" +
+                      user.read([](auto s) { return text(s.getName()); }) + "\" on cluster member \"" +
+                      members.name_at(location) + '"',
+                  user.read([](auto s) { return url_of_in("instances", view(s.getProject()), view(s.getName())); }));
   }
   return {};
 }

@@ -106,4 +106,14 @@ volume_users users_of_volumes(const snapshot& from, std::string_view pool) {
   return out;
 }
 
+std::optional<record_key> record_of_volume(const snapshot& records, std::string_view pool, std::string_view volume) {
+  std::string name{volume.substr(volume.find('/') + 1)};
+  auto line = name.find('_');
+  bool is_custom = volume.starts_with("custom/") || volume.starts_with("disks/");
+  auto out = is_custom ? record_key{table::custom_volumes,
+                                    volume_place{name.substr(0, line), std::string{pool}, name.substr(line + 1)}.key()}
+                       : record_key{table::instances, id_of_key(records, name)};
+  return !out.second.empty() && records.get(out.first, out.second) ? std::optional{out} : std::nullopt;
+}
+
 } // namespace troupe

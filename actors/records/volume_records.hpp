@@ -64,4 +64,7 @@ bool is_disk_of(const snapshot& records, std::string_view project, const config_
 /// at all of them. The server, as a user, is "/1.0".
 std::map<std::string, std::vector<std::string>> users_of_volumes(const snapshot& from, std::string_view pool);
 
+/// The instance or custom volume whose volume that is, as steps name it.
+std::optional<record_key> record_of_volume(const snapshot& records, std::string_view pool, std::string_view volume);
+
 } // namespace troupe

@@ -1,4 +1,6 @@
+#include "actors/resources/planner.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "actors/resources/hooks.hpp"
 #include "messages/json_plan.hpp"
 
@@ -103,6 +105,8 @@ void add_writes_of(resource_change& change, const resource_hooks& hooks) {
   bool renames = change.is(change_verb::RENAME), removes = change.is(change_verb::REMOVE);
   commit.conditions.push_back(unchanged(change.records, where, key));
   if (renames || removes) move_descendants(change, *change.id.kind);
+  if (auto& id = change.request.head->former_id; !id.empty())
+    commit.writes.push_back(put_id({where, key}, continued_id(id)));
   if (hooks.per_member && !renames) return;
   if (renames || removes) commit.writes.push_back(erase(where, key));
   if (!removes) commit.writes.push_back({where, change.new_id.key(), change.stored()});
@@ -206,9 +210,13 @@ config_map resource_change::given_config() const {
 std::string resource_change::stored() const { return bytes_of(after.asReader()); }
 
 outcome<std::shared_ptr<saga>> plan_resource(const services& with, const change_resource& request) {
+  return plan_resource(with, with.db.read(), request);
+}
+
+outcome<std::shared_ptr<saga>> plan_resource(const services& with, const snapshot& records,
+                                             const change_resource& request) {
   auto& kind = *find_resource_kind(view(request->getType()));
   auto& hooks = hooks_of(kind);
-  auto records = with.db.read();
   bool creates = request->getVerb() == change_verb::CREATE;
   auto body = request->getBody().getAs<capnp::DynamicStruct>(creates ? hooks.post : hooks.put);
   resource_id id{&kind, request.head->project, to_vector(request->getNames())};

@@ -3,6 +3,7 @@
 #include "actors/messaging/pool_drivers.hpp"
 #include "actors/records/names.hpp"
 #include "actors/storage/pool_site.hpp"
+#include "actors/storage/trash_plans.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "backends/storage/foreign_files.hpp"
 #include "messages/try.hpp"
@@ -81,6 +82,8 @@ void remove_pool_here(saga& plan, const snapshot& records, const std::string& na
   if (!pool) return;
   erase_all(plan.commit, records, table::image_volumes, name + '/');
   plan.before.push_back({"pool.vacate", {{"pool", name}}});
+  for (auto& entry : own_trash_in(records, name))
+    entry.read([&](auto e) { add_trash_deletion(plan, records, e, "pool deleted"); });
   plan.after.push_back(whole_pool_step("pool.destroy", *pool));
 }
 
@@ -131,7 +134,7 @@ pool_plan plan_pool(const services& with, const delete_pool& request) {
     auto users = users_of_pool(now, pool);
     std::erase_if(users, [](auto& url) { return url.starts_with("/1.0/images/"); });
     if (users.empty()) return batch{};
-    return fail(fault::in_use, "The storage pool is currently in use by " + users.front());
+    return fail(fault::in_use, "The storage pool is currently in use by " + users.front(), users.front());
   };
   if (auto unused = check_unused(records); !unused) return tl::unexpected{unused.error()};
   auto plan = pool_saga(request.head, request.pool, "pool.delete", "Deleting storage pool");

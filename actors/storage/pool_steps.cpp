@@ -1,6 +1,7 @@
 #include "actors/records/member_parts.hpp"
 #include "actors/storage/found_volume.hpp"
 #include "actors/storage/pool_data.hpp"
+#include "actors/storage/trash_room.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "backends/storage/concurrent_volumes.hpp"
 #include "messages/try.hpp"
@@ -92,6 +93,27 @@ outcome<void> evict_member(const volume_work& at, const saga_step& step) {
   return {};
 }
 
+// A volume of the trash has never left this server's hands, so its layout is not in question.
+outcome<void> check_volume_in(const volume_work& at, const saga_step& step) {
+  if (step.args.contains("trash_room")) return check_trash_room(at.driver);
+  if (!has_record(at.db.read(), at.pool, volume_in(step))) return check_found(at.driver, volume_in(step));
+  if (!at.driver.maker_of(volume_in(step)).empty()) return {};
+  return fail(fault::wrong_state,
+              "Its data is no longer in the storage pool " + at.pool +
+                  (step.args.contains("to_trash") ? "; delete it without the trash (see trash.mode)" : ""));
+}
+
+outcome<void> replace_volume_in(const volume_work& at, const saga_step& step) {
+  auto volume = volume_in(step), by = volume_in(step, "by");
+  if (step.args.contains("keep")) TRY(keep_replaced(at, volume, by, volume_in(step, "keep")));
+  return replace_volume(at, volume, by);
+}
+
+outcome<void> destroy_volume_in(const volume_work& at, const saga_step& step) {
+  if (step.args.contains("part_of") && at.driver.maker_of(volume_in(step, "part_of")).empty()) return {};
+  return destroy_forgotten(at, volume_in(step));
+}
+
 struct volume_act {
   std::string_view kind;
   outcome<void> (*act)(const volume_work& at, const saga_step& step);
@@ -101,10 +123,10 @@ constexpr volume_act volume_acts[] = {
     {"pool.evict", evict_member},
     {"pool.grow", [](auto& at, auto&) { return at.driver.grow(pool_config(at)); }},
     {"pool.vacate", [](auto& at, auto&) { return vacate_pool(at, false); }},
-    {"volume.check", [](auto& at, auto& step) { return check_found(at.driver, volume_in(step)); }},
+    {"volume.check", check_volume_in},
     {"volume.clone", clone_volume_in},
     {"volume.create", create_volume_in},
-    {"volume.destroy", [](auto& at, auto& step) { return destroy_forgotten(at, volume_in(step)); }},
+    {"volume.destroy", destroy_volume_in},
     {"volume.limit", limit_volume_in},
     {"volume.release", release_volume_in},
     {"volume.rename",
@@ -113,7 +135,7 @@ constexpr volume_act volume_acts[] = {
        return take_name(at, volume_in(step, "to"), rename);
      }},
     {"volume.retire", [](auto& at, auto& step) { return retire_volume_in(at, step, true); }},
-    {"volume.replace", [](auto& at, auto& step) { return replace_volume(at, volume_in(step), volume_in(step, "by")); }},
+    {"volume.replace", replace_volume_in},
 };
 
 // A block device that has grown stays so. A volume that is gone has no limit.

@@ -10,6 +10,7 @@
 #include "actors/records/member_parts.hpp"
 #include "actors/storage/pool_plans.hpp"
 #include "actors/storage/pool_site.hpp"
+#include "actors/storage/trash_plans.hpp"
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_import.hpp"
 #include "actors/storage/volume_owner.hpp"
@@ -147,7 +148,9 @@ answers<operation_record> change_volume(const pools_ptr& me, const std::string& 
   return change(me, where.key(), [me, request, where]() -> outcome<std::shared_ptr<saga>> {
     auto records = me->with.db.read();
     if (!creates) TRY(check_not_on_other_member(records, where));
-    return plan_of(records, request);
+    auto plan = TRY(plan_of(records, request));
+    TRY(keep_in_trash(me->with, *plan));
+    return plan;
   });
 }
 
@@ -323,6 +326,7 @@ caf::behavior pools(caf::event_based_actor* self, services& with) {
       [me](const update_volume& request) { return change_volume(me, request.name, request); },
       [me](const move_volume& request) { return change_volume(me, request.name, request); },
       [me](const delete_volume& request) { return change_volume(me, request.name, request); },
+      [me](const restore_volume& request) { return change_volume(me, request.name, request); },
       [me](const snapshot_volume& request) { return change_volume(me, request.name, request); },
       [me](const change_volume_snapshot& request) { return change_volume(me, request.name, request); },
       [me](const import_volume_backup& request) { return change_volume(me, request.name, request); },

@@ -148,6 +148,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const change_volume_backup& r
   if (!name) return tl::unexpected{name.error()};
   auto to = volume_backup_key(of, *name);
   plan->commit.conditions.push_back(absent(volume_backups_table, to));
+  plan->commit.renames.push_back({volume_backups_table, volume_backup_key(of, request.backup), to});
   plan->commit.writes.push_back(put(volume_backups_table, to, changed(*kept, [&](auto b) { b.setName(*name); })));
   tell(*plan, of, *name, "storage-volume-backup-renamed", {{"old_name", request.backup}});
   return plan;

@@ -3,6 +3,7 @@
 #include "actors/config/volume_content.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "actors/storage/volumes.hpp"
 #include "messages/try.hpp"
@@ -62,6 +63,7 @@ outcome<void> take_found(saga& plan, const import_volume_backup& request, const 
     return fail(fault::invalid, "Its volume is " + volume + ", which does not match the volume's name in project \"" +
                                     of.project + '"');
   step = {"volume.check", {{"pool", of.pool}, {"volume", volume}}};
+  plan.commit.writes.push_back(put_id({table::custom_volumes, of.key()}, continued_id(request.head->former_id)));
   plan.kind = "volume.recover";
   plan.description = "Recovering storage volume";
   auto made = request.index->volume.read([](auto v) { return v.getCreatedAt(); });

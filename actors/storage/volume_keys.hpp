@@ -7,6 +7,7 @@ namespace troupe {
 // clang-format off
 inline constexpr config_key volume_key_rows[] = {
     {"block.*", forms::text, "", "", {.refused = "only ceph, lvm and zfs pools put file systems on block devices"}},
+    {"security.protection.delete", forms::boolean, "false", "Whether to refuse the deletion of the volume"},
     {"security.shared", forms::boolean, "false", "Whether several running VMs may use the volume (block volumes only)"},
     {"security.shifted", forms::boolean, "false",
      "Whether to require idmapped mounts, so that instances with different ID maps can always share the volume"},

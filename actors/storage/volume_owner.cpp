@@ -2,10 +2,13 @@
 
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/trash_records.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
 #include "backends/image/image_files.hpp"
+#include "backends/storage/concurrent_volumes.hpp"
 #include "backends/storage/volume_labels.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 
@@ -29,6 +32,13 @@ bool is_custom(const snapshot& records, std::string_view pool, const volume_id& 
   auto record = own_volume(
       records, volume_place{volume.name.substr(0, line), std::string{pool}, volume.name.substr(line + 1)}.key());
   return record && is_disk(content_of(*record)) == (volume.kind == "disks");
+}
+
+bool is_in_trash(const snapshot& records, std::string_view pool, const volume_id& volume) {
+  auto entry = find_in_trash(records, trash_id_in(volume.name));
+  return entry && entry->read([&](auto e) {
+    return view(e.getPool()) == pool && volume_named(view(e.getVolumes()[0])) == volume;
+  });
 }
 
 // Its operation may still be undone, or commit.
@@ -109,6 +119,7 @@ outcome<std::vector<volume_id>> volumes_in(storage_driver& driver) {
 } // namespace
 
 bool has_record(const snapshot& records, std::string_view pool, const volume_id& volume) {
+  if (is_in_trash(records, pool, volume)) return true;
   if (volume.kind == "containers" || volume.kind == "virtual-machines") return is_instance(records, pool, volume);
   if (volume.kind == "custom" || volume.kind == "disks") return is_custom(records, pool, volume);
   return false; // named by a UUID: nobody else ever has that name
@@ -166,6 +177,14 @@ outcome<void> destroy_forgotten(const volume_work& at, const volume_id& volume) 
   return gone;
 }
 
+outcome<void> keep_replaced(const volume_work& at, const volume_id& volume, const volume_id& by, const volume_id& as) {
+  if (at.driver.maker_of(by).empty() || !has_record(at.db.read(), at.pool, volume)) return {};
+  if (at.driver.maker_of(as).empty() && at.driver.maker_of(volume).empty()) return {}; // a restore repairs a lost disk
+  if (at.driver.maker_of(as).empty()) TRY(at.driver.rename_volume(volume, of(as, at.operation)));
+  auto* concurrent = at.driver.concurrent();
+  return concurrent ? concurrent->retire(as, false) : outcome<void>{};
+}
+
 outcome<void> replace_volume(const volume_work& at, const volume_id& volume, const volume_id& by) {
   if (!has_record(at.db.read(), at.pool, volume)) return at.driver.destroy_volume(by);
   if (at.driver.maker_of(by).empty()) return {}; // done before
@@ -179,6 +198,8 @@ outcome<void> vacate_pool(const volume_work& at, bool for_good) {
   auto all = volumes_in(at.driver);
   if (!all) return tl::unexpected{all.error()};
   auto records = at.db.read(); // one state of them for all: snapshots have no record by their names
+  auto trash = volumes_in_trash(records, at.pool);
+  for (auto& volume : trash) std::erase(*all, volume_named(volume));
   auto stays = std::find_if(all->begin(), all->end(), [&](const volume_id& volume) {
     if (volume.kind == "images") return !is_fingerprint(volume.name); // else an administrator has put it there
     bool is_left = is_marked(volume.maker) &&
@@ -193,6 +214,7 @@ outcome<void> vacate_pool(const volume_work& at, bool for_good) {
                          ? ", which is not in the database: recover it (troupe recover), or delete that directory first"
                          : ""));
   }
+  if (!trash.empty() && !for_good) return {}; // it is deleted after the commit, and may stand on an image
   for (auto& volume : *all)
     if (auto gone = at.driver.destroy_volume(volume); !gone) return gone;
   return at.driver.purge_trash();

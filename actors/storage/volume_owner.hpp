@@ -21,7 +21,7 @@ struct volume_work {
   bool recovered = false; // the operation began in an earlier daemon, perhaps of a release without marks
 };
 
-/// Whether an instance or a custom volume has that name in that pool.
+/// Whether an instance, a custom volume or an entry of the trash has that name in that pool.
 bool has_record(const snapshot& records, std::string_view pool, const volume_id& volume);
 
 /// Whether nobody knows the volume: no record, no operation that works on it or was to destroy it. Its record was lost,
@@ -40,6 +40,8 @@ outcome<void> undo_renaming(const volume_work& at, const volume_id& from, const 
 
 /// The volume of what the commit has removed.
 outcome<void> destroy_forgotten(const volume_work& at, const volume_id& volume);
+/// Before `replace_volume`: the volume stays under the name `as`.
+outcome<void> keep_replaced(const volume_work& at, const volume_id& volume, const volume_id& by, const volume_id& as);
 /// One volume takes the place of another, which its instance or custom volume had until now.
 outcome<void> replace_volume(const volume_work& at, const volume_id& volume, const volume_id& by);
 

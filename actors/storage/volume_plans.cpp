@@ -90,13 +90,14 @@ outcome<void> check_volume_unused(const snapshot& records, const volume_place& w
   auto users = users_of_volumes(records, where.pool);
   auto at = users.find(where.key());
   if (at == users.end()) return {};
-  return fail(fault::in_use, "The storage volume is still in use by " + at->second.front());
+  return fail(fault::in_use, "The storage volume is still in use by " + at->second.front(), at->second.front());
 }
 
 outcome<void> check_no_running_user(const snapshot& records, const volume_place& of) {
   auto users = running_users(records, of);
   if (users.empty()) return check_no_user_elsewhere(records, of);
-  return fail(fault::in_use, "The storage volume is in use by the running instance \"" + users.front().second + '"');
+  return fail(fault::in_use, "The storage volume is in use by the running instance \"" + users.front().second + '"',
+              url_of_in("instances", users.front().first, users.front().second));
 }
 
 namespace {

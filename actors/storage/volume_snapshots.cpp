@@ -80,6 +80,7 @@ outcome<plan_ptr> plan_rename(const snapshot& records, const volume_place& of, c
       erase(volume_snapshots_table, volume_snapshot_key(of, request.snapshot)),
       put(volume_snapshots_table, to, changed(taken, [&](auto s) { s.setName(request.new_name); })),
   };
+  plan->commit.renames.push_back({volume_snapshots_table, volume_snapshot_key(of, request.snapshot), to});
   tell_of_snapshot(*plan, of, request.new_name, "storage-volume-snapshot-renamed", {{"old_name", request.snapshot}});
   return plan;
 }

@@ -186,6 +186,8 @@ outcome<plan_ptr> plan_of(const snapshot& records, const delete_volume& request)
   if (!record) return tl::unexpected{record.error()};
   TRY(check_not_server_volume(*record));
   TRY(check_volume_unused(records, where));
+  if (record->read([](auto v) { return is_true(get(to_map(v.getConfig()), "security.protection.delete")); }))
+    return fail(fault::forbidden, "The storage volume is protected from being deleted (security.protection.delete)");
   auto plan = volume_saga(where, request.head, "volume.delete", "Deleting storage volume");
   plan->commit.conditions.push_back(unchanged(records, table::custom_volumes, where.key()));
   plan->commit.writes.push_back(erase(table::custom_volumes, where.key()));

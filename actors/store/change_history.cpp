@@ -1,7 +1,7 @@
 #include "actors/store/change_history.hpp"
 
-#include "actors/config/server_keys.hpp"
 #include "actors/records/member_parts.hpp"
+#include "actors/records/resource_tables.hpp"
 #include "actors/resources/hooks.hpp"
 #include "messages/certificate.capnp.h"
 #include "messages/identity.capnp.h"
@@ -18,8 +18,6 @@ constexpr size_t history_value_max = 64 << 10, history_event_max = 256 << 10; //
 
 struct tracked_table {
   table where;
-  std::string url; // each {…} takes one part of the key after the project, and the last takes the rest
-  bool has_project;
   capnp::StructSchema schema;
   std::string fields;
   const resource_kind* kind = nullptr;
@@ -27,32 +25,24 @@ struct tracked_table {
 
 std::vector<tracked_table> find_tracked_tables() {
   using capnp::Schema;
-  std::string volume = "/1.0/storage-pools/{}/volumes/custom/{}";
   std::vector<tracked_table> out{
-      {table::instances, "/1.0/instances/{}", true, Schema::from<schema::InstanceSpec>(),
+      {table::instances, Schema::from<schema::InstanceSpec>(),
        "config created_at description devices ephemeral profiles type"},
-      {table::snapshots, "/1.0/instances/{}/snapshots/{}", true, Schema::from<schema::SnapshotSpec>(),
-       "created_at expires_at"},
-      {table::images, "/1.0/images/{}", true, Schema::from<schema::ImageSpec>(),
-       "auto_update expires_at profiles properties public"},
-      {table::aliases, "/1.0/images/aliases/{}", true, Schema::from<schema::ImageAliasEntry>(), "description target"},
-      {table::pools, "/1.0/storage-pools/{}", false, Schema::from<schema::PoolSpec>(), "config description driver"},
-      {table::own_pools, "/1.0/storage-pools/{}", false, Schema::from<schema::PoolSpec>(), "config"},
-      {table::own_networks, "/1.0/networks/{}", true, Schema::from<schema::NetworkSpec>(), "config"},
-      {table::custom_volumes, volume, true, Schema::from<schema::VolumeSpec>(),
-       "config content_type created_at description"},
-      {table::volume_snapshots, volume + "/snapshots/{}", true, Schema::from<schema::VolumeSnapshotSpec>(),
-       "created_at description expires_at"},
-      {table::certificates, "/1.0/certificates/{}", false, Schema::from<schema::Certificate>(),
-       "name projects restricted type"},
-      {table::identities, "/1.0/auth/identities/{}", false, Schema::from<schema::Identity>(), "groups name"},
-      {table::members, "/1.0/cluster/members/{}", false, Schema::from<schema::MemberSpec>(),
-       "config description failure_domain groups"},
-      {table::member_groups, "/1.0/cluster/groups/{}", false, Schema::from<schema::MemberGroup>(),
-       "config description"}};
+      {table::snapshots, Schema::from<schema::SnapshotSpec>(), "created_at expires_at"},
+      {table::images, Schema::from<schema::ImageSpec>(), "auto_update expires_at profiles properties public"},
+      {table::aliases, Schema::from<schema::ImageAliasEntry>(), "description target"},
+      {table::pools, Schema::from<schema::PoolSpec>(), "config description driver"},
+      {table::own_pools, Schema::from<schema::PoolSpec>(), "config"},
+      {table::own_networks, Schema::from<schema::NetworkSpec>(), "config"},
+      {table::custom_volumes, Schema::from<schema::VolumeSpec>(), "config content_type created_at description"},
+      {table::volume_snapshots, Schema::from<schema::VolumeSnapshotSpec>(), "created_at description expires_at"},
+      {table::certificates, Schema::from<schema::Certificate>(), "name projects restricted type"},
+      {table::identities, Schema::from<schema::Identity>(), "groups name"},
+      {table::members, Schema::from<schema::MemberSpec>(), "config description failure_domain groups"},
+      {table::member_groups, Schema::from<schema::MemberGroup>(), "config description"}};
   for (const auto& kind : resource_kinds())
-    out.push_back({table_of(kind), std::string{kind.url}, kind.in_project(), hooks_of(kind).spec,
-                   std::string{kind.fields} + " type target_network target_project", &kind});
+    out.push_back(
+        {table_of(kind), hooks_of(kind).spec, std::string{kind.fields} + " type target_network target_project", &kind});
   return out;
 }
 
@@ -60,17 +50,6 @@ const tracked_table* tracking_of(table where) {
   static const auto all = find_tracked_tables();
   auto at = std::ranges::find(all, where, &tracked_table::where);
   return at == all.end() ? nullptr : &*at;
-}
-
-std::string path_of_names(std::string url, std::string_view names) {
-  for (auto open = url.find('{'); open != std::string::npos;) {
-    auto close = url.find('}', open);
-    auto name = url.find('{', close) == std::string::npos ? names : names.substr(0, names.find('/'));
-    url.replace(open, close + 1 - open, name);
-    names.remove_prefix(std::min(name.size() + 1, names.size()));
-    open = url.find('{', open + name.size());
-  }
-  return url;
 }
 
 nlohmann::json record_as_json(const tracked_table& of, std::string_view bytes) {
@@ -86,45 +65,12 @@ nlohmann::json record_as_json(const tracked_table& of, std::string_view bytes) {
   });
 }
 
-/// By the last word of the name, or by any word of a name that users choose.
-bool has_secret_name(const std::string& name) {
-  auto key = lower(name);
-  std::ranges::replace(key, '-', '_');
-  if (key.starts_with("environment.") || key.starts_with("user."))
-    for (auto part : split(key, '.'))
-      for (auto word : split_nonempty(part, '_'))
-        if (has_word("pass password passwd passphrase secret token credentials apikey", word)) return true;
-  return std::ranges::any_of(split("password passwd passphrase secret token credentials _key .key _pwd apikey", ' '),
-                             [&](std::string_view end) { return key.ends_with(end); });
-}
-
-bool has_url_password(std::string_view text) {
-  constexpr std::string_view mark = "://";
-  for (auto at = text.find(mark); at != std::string_view::npos; at = text.find(mark)) {
-    text.remove_prefix(at + mark.size());
-    auto authority = text.substr(0, text.find_first_of("/ \t\r\n"));
-    if (auto end = authority.rfind('@'); end != std::string_view::npos && authority.find(':') < end) return true;
-  }
-  return false;
-}
-
-bool is_secret_field(const field_path& path, std::span<const config_key> keys) {
-  const auto* row = path[0] == "config" ? find_key(keys, path.back()) : nullptr;
-  return path[0] == "secrets" || (row != nullptr && row->secret) || has_secret_name(path.back());
-}
-
-void redact_change(field_change& change) {
-  change.is_redacted = true;
-  for (auto* value : {&change.before, &change.after})
-    if (!value->is_null()) *value = redacted_value;
-}
-
-field_changes without_secrets(field_changes changes, std::span<const config_key> keys) {
-  changes = with_secrets_redacted(std::move(changes));
+field_changes without_secrets(field_changes changes, const secret_names& more = {}) {
+  changes = with_secrets_redacted(std::move(changes), more);
   size_t total = 0;
   for (auto& one : changes) {
     auto size = dump_json(one.before).size() + dump_json(one.after).size();
-    if (is_secret_field(one.path, keys) || size > 2 * history_value_max || total + size > history_event_max)
+    if (one.path[0] == "secrets" || size > 2 * history_value_max || total + size > history_event_max)
       redact_change(one);
     else
       total += size;
@@ -145,13 +91,13 @@ public:
       if (tracked == nullptr) continue;
       auto before = stored_before(one);
       if (before == one.value) continue;
-      auto slash = tracked->has_project ? one.key.find('/') + 1 : 0;
-      auto project = one.key.substr(0, slash == 0 ? 0 : slash - 1);
-      auto path = path_of_names(tracked->url, name_of(one, before).substr(slash));
-      note_record(*tracked, event_about(project, path), before, one.value);
+      auto shared = one.where == table::own_pools      ? table::pools
+                    : one.where == table::own_networks ? table::networks
+                                                       : one.where;
+      auto [type, project, path] = address_of_record({shared, one.key}, one.value ? *one.value : *before);
+      note_record(*tracked, type == "project" ? one.key : project, event_about(project, path), before, one.value);
       if (!one.value) note_deleted_child(*tracked, project, path, *before);
-      bool is_own = one.where == table::own_pools || one.where == table::own_networks;
-      if (auto key = applied_key(project, path); !is_own && (!before || !one.value) && is_recorded(key))
+      if (auto key = applied_key(project, path); shared == one.where && (!before || !one.value) && is_recorded(key))
         forgotten.push_back(erase(table::counters, key));
     }
     change_.writes.insert(change_.writes.end(), forgotten.begin(), forgotten.end());
@@ -177,12 +123,6 @@ private:
     return at != change_.conditions.end() ? at->value : unchanged(records_, one.where, one.key).value;
   }
 
-  // The key of a member is its location.
-  static std::string name_of(const write& one, const std::optional<std::string>& before) {
-    if (one.where != table::members) return one.key;
-    return member_record::from_bytes(one.value ? *one.value : *before).read([](auto m) { return text(m.getName()); });
-  }
-
   // The event's project is that of the request, which may inherit the resource from the project default.
   std::optional<size_t> event_about(std::string_view project, std::string_view path) const {
     std::optional<size_t> out;
@@ -199,15 +139,21 @@ private:
     return change_.events[event].read([&](auto one) { return view(one.getProject()) == project; });
   }
 
-  void note_record(const tracked_table& of, std::optional<size_t> event, const std::optional<std::string>& before,
-                   const std::optional<std::string>& after) {
+  secret_names secrets_in(const std::string& project) const {
+    auto out = declared_secrets(records_, project);
+    for (auto prefix = declared_secret_key(project); const auto& one : change_.writes)
+      if (one.where == table::counters && one.key.starts_with(prefix)) out.insert(one.key.substr(prefix.size()));
+    return out;
+  }
+
+  void note_record(const tracked_table& of, const std::string& project, std::optional<size_t> event,
+                   const std::optional<std::string>& before, const std::optional<std::string>& after) {
     if (!event) return;
     auto fields = [&](const std::optional<std::string>& bytes) {
       return bytes ? fields_of(record_as_json(of, *bytes), of.fields + " secrets") : field_values{};
     };
-    auto keys = of.kind != nullptr ? hooks_of(*of.kind).keys : std::span<const config_key>{};
     bool is_own = of.where == table::own_pools || of.where == table::own_networks;
-    for (auto& one : without_secrets(changes_between(fields(before), fields(after)), keys)) {
+    for (auto& one : without_secrets(changes_between(fields(before), fields(after)), secrets_in(project))) {
       one.is_member_only = is_own;
       if (!is_own || is_member_key(of.where == table::own_pools ? table::pools : table::networks, one.path.back()))
         found_[*event].push_back(std::move(one));
@@ -237,7 +183,7 @@ private:
     auto fields = [&](const std::optional<std::string>& value) {
       return value ? field_values{{{"config", one.key}, *value}} : field_values{};
     };
-    for (auto& each : without_secrets(changes_between(fields(stored_before(one)), fields(one.value)), server_keys())) {
+    for (auto& each : without_secrets(changes_between(fields(stored_before(one)), fields(one.value)))) {
       each.is_member_only = one.where == table::member_config && is_clustered(records_);
       found_[*event].push_back(std::move(each));
     }
@@ -269,17 +215,6 @@ bool announces_change(const message<schema::Event>& event) {
 }
 
 } // namespace
-
-bool is_secret_value(const field_path& path, const nlohmann::json& value) {
-  return path.size() > 1 && value.is_string() &&
-         (has_secret_name(path.back()) || has_url_password(value.get_ref<const std::string&>()));
-}
-
-field_changes with_secrets_redacted(field_changes changes) {
-  for (auto& one : changes)
-    if (is_secret_value(one.path, one.before) || is_secret_value(one.path, one.after)) redact_change(one);
-  return changes;
-}
 
 void add_change_history(const store& db, batch& change) try {
   if (change.writes.empty() || std::ranges::none_of(change.events, announces_change)) return;

@@ -1,15 +1,9 @@
 #pragma once
 
-#include "actors/records/field_values.hpp"
+#include "actors/resources/secrets.hpp"
 #include "persist/store.hpp"
 
 namespace troupe {
-
-/// Stands for a secret in the history, in plans and in exports.
-inline constexpr const char* redacted_value = "[redacted]";
-/// Whether a config key or device option holds a secret: by its name, or because it has a URL with a password.
-bool is_secret_value(const field_path& path, const nlohmann::json& value);
-field_changes with_secrets_redacted(field_changes changes);
 
 /// In the changes of a deletion, {deleted_with_field, LIST} has the number of resources that went without an event.
 inline constexpr const char* deleted_with_field = "deleted_with";

@@ -26,7 +26,8 @@ outcome<void> check_users_follow(const snapshot& records, const batch& what, con
     auto key = user.read([](auto s) { return in_project(view(s.getProject()), view(s.getName())); });
     auto there = location_in(table::instances, user.bytes());
     if (there != location && !following.contains(key) && !is_revoked(find_lease(records, member_at(there))))
-      return fail(fault::in_use, "The storage volume " + volume.key + " is in use by the instance " + key);
+      return fail(fault::in_use, "The storage volume " + volume.key + " is in use by the instance " + key,
+                  url_of_in("instances", key.substr(0, key.find('/')), key.substr(key.find('/') + 1)));
   }
   return {};
 }

@@ -5,6 +5,8 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/cluster_features.hpp"
+#include "actors/records/record_changes.hpp"
+#include "actors/store/id_upkeep.hpp"
 #include "actors/store/member_references.hpp"
 #include "actors/store/pending_arrivals.hpp"
 #include "actors/store/permission_upkeep.hpp"
@@ -55,7 +57,7 @@ uint64_t steady_ms() {
 
 bool concerns_others(const batch& what) {
   auto ties = ties_of(what);
-  return ties.names || ties.takes;
+  return ties.names || ties.takes || writes_resources(what);
 }
 
 // A damaged record must not end the leader's work for everybody.
@@ -65,12 +67,18 @@ outcome<batch> complete_change(const snapshot& records, const batch& what) try {
   auto out = needs_upkeep(records, what) ? with_upkeep(records, what) : what;
   count_instances(out, records);
   TRY(keep_placement(out, records));
+  keep_ids(records, out);
   return out;
 } catch (const std::exception& e) {
   return fail(fault::corrupt, std::string{"Cannot read the references to the changed resources: "} + e.what());
 }
 
 } // namespace
+
+outcome<void> validate_in_cluster(const snapshot& records, const batch& what) {
+  TRY(check_known_to_all(records, what));
+  return complete_change(records, what).map([](auto&&) {});
+}
 
 outcome<std::unique_ptr<member_store>> member_store::make(services& with, ways_out out, bool restarted) {
   auto made = std::make_unique<member_store>(with, own_member(with.db.read()), out);
@@ -101,6 +109,7 @@ outcome<std::unique_ptr<member_store>> member_store::make(services& with, ways_o
 
 void member_store::change(batch what, answer then) {
   if (auto known = check_known_to_all(with_.db.read(), what); !known) return then(tl::unexpected{known.error()});
+  if (replica_->applied() > 0) propose_ids(with_.db.read(), what); // else the tables are from before its joining
   // The leader collects a leaving member's events once, so those of a later change would be lost.
   if (replication::needs_cluster(what) && std::ranges::count(what.writes, table::operations, &write::where) > 0) {
     auto& stays = what.conditions.emplace_back(not_leaving(location_of_member(self_)));

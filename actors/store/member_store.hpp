@@ -71,4 +71,7 @@ private:
   std::map<member_id, clock_samples> clocks_;
 };
 
+/// What the leader would say to the batch, apart from its conditions.
+outcome<void> validate_in_cluster(const snapshot& records, const batch& what);
+
 } // namespace troupe

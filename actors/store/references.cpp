@@ -300,9 +300,11 @@ private:
     return {};
   }
 
-  static tl::unexpected<error> refuse(const place& gone, std::string user) {
+  static tl::unexpected<error> refuse(const place& gone, table where, std::string_view key) {
+    auto user = words_for(where, key);
     user.front() = static_cast<char>(std::tolower(user.front()));
-    return fail(fault::in_use, words_for(gone.first, gone.second) + " is currently in use by " + user);
+    return fail(fault::in_use, words_for(gone.first, gone.second) + " is currently in use by " + user,
+                url_of_record(where, key));
   }
 
   /// `named(key, bytes)`: which of those that go the record names, or nullptr.
@@ -311,7 +313,7 @@ private:
     outcome<void> good;
     records_.scan(where, beginning, [&](std::string_view key, std::string_view bytes) {
       if (is_written(where, key)) return true;
-      if (const place* it = named(key, bytes)) good = refuse(*it, words_for(where, key));
+      if (const place* it = named(key, bytes)) good = refuse(*it, where, key);
       return good.has_value();
     });
     return good;

@@ -6,6 +6,7 @@
 #include "actors/records/member_parts.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/ovn_records.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "actors/store/references.hpp"
 #include "messages/cloud.capnp.h"
 #include "messages/resource_kinds.hpp"
@@ -218,6 +219,10 @@ private:
              auto before = unchanged(records_, one.what.where, one.what.key);
              (!one.what.value ? out_.deleted : before.value ? out_.changed : out_.created).push_back(one.title);
              out_.change.conditions.push_back(std::move(before));
+             auto& ids = backup_.records_of(table::resource_ids);
+             if (auto id = ids.find(id_key({one.what.where, one.what.key})); id != ids.end())
+               one.with.push_back(
+                   put_id({one.what.where, one.what.key}, continued_id(versioned_id::parse(id->second).id)));
              one.with.push_back(one.what);
              records_.add(one.with);
              out_.change.writes.insert(out_.change.writes.end(), one.with.begin(), one.with.end());

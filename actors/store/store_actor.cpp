@@ -11,7 +11,9 @@
 #include "actors/ovn/ovn.hpp"
 #include "actors/records/job_records.hpp"
 #include "actors/records/ovn_records.hpp"
+#include "actors/records/record_changes.hpp"
 #include "actors/store/change_history.hpp"
+#include "actors/store/id_upkeep.hpp"
 #include "actors/store/member_store.hpp"
 #include "actors/store/pending_arrivals.hpp"
 #include "actors/store/permission_upkeep.hpp"
@@ -64,6 +66,7 @@ struct store_state {
   std::set<cluster_view::clock::time_point> alarms = {};
   uint64_t on_disk = 0; // the last event there, until the NEWS actor is told
   uint64_t proposals = 0;
+  bool migrates_ids = false;
   std::set<uint64_t> unanswered = {};
   std::multimap<uint64_t, sure_promise> settling = {}; // by the last proposal before them
 };
@@ -125,6 +128,13 @@ private:
   }
 
   void join(batch what, reference_ties ties = {}) {
+    if (std::ranges::any_of(what.writes, [&](auto& one) {
+          return resource_table_of(one.where) && written_.contains({one.where, one.key});
+        }))
+      flush(); // each of them counts a version
+    for (auto& one : what.writes)
+      if (resource_table_of(one.where)) written_.emplace(one.where, one.key);
+    keep_ids(db_.read(), what);
     ties_.names |= ties.names;
     ties_.takes |= ties.takes;
     together_.push_back(std::move(what));
@@ -138,6 +148,7 @@ private:
     for (size_t i = 0; i < done.size(); ++i) results_[whose_[i]] = std::move(done[i]);
     together_.clear();
     whose_.clear();
+    written_.clear();
     ties_ = {};
   }
 
@@ -145,6 +156,7 @@ private:
   std::vector<batch> together_;
   std::vector<size_t> whose_; // where their results go
   reference_ties ties_;
+  std::set<record_key> written_; // the resources of `together_`
   std::vector<outcome<committed>> results_;
 };
 
@@ -168,6 +180,7 @@ void note_writes(caf::event_based_actor* self, store_state& state, const std::ve
     if (is_on_labels(each.where)) noted.emplace(each.where, each.key);
     if (concerns_ovn(each.where)) state.for_ovn.which.emplace(each.where, each.key);
     if (is_job_table(each.where)) send(self, state.with.find(role::backups), records_changed{});
+    if (each.where == table::trash) send(self, state.with.find(role::trash), records_changed{});
     state.configured |= each.where == table::config;
     if (each.where == table::config && each.key.starts_with("acme."))
       send(self, state.with.find(role::acme), records_changed{});
@@ -195,14 +208,23 @@ void name_origin(store_state& state) {
 
 void tell_standing(caf::event_based_actor* self, store_state& state) {
   for (auto who : {role::members, role::news, role::follower, role::lease, role::moves, role::events, role::sinks,
-                   role::ovn, role::cloud, role::acme, role::backups})
+                   role::ovn, role::cloud, role::acme, role::backups, role::trash})
     send(self, state.with.find(who), standing_changed{});
   state.with.ready->note_change();
   if (auto network = state.with.cluster->network()) network->members_changed();
 }
 
+// A part that fails is planned again in the next round.
+void migrate_ids_as_leader(store_state& state) {
+  auto part = state.migrates_ids ? std::nullopt : next_id_migration(state.with.db.read());
+  if (!part) return;
+  state.migrates_ids = true;
+  state.member->change(std::move(*part), [&state](const outcome<committed>&) { state.migrates_ids = false; });
+}
+
 void settle_member(caf::event_based_actor* self, store_state& state) {
   auto before = state.with.cluster->now();
+  if (before.leads() && before.current) migrate_ids_as_leader(state);
   auto rest = state.member->settle();
   auto after = state.with.cluster->now();
   bool other_members = state.untold.contains(role::members);
@@ -264,9 +286,13 @@ outcome<void> leave_cluster(caf::event_based_actor* self, store_state& state, co
   TRY(check_disk_takes_commits(state.with.db));
   auto held = state.member->end();
   auto rest = with_undecided_arrivals(state.with.db.read(), request);
+  keep_ids(state.with.db.read(), rest);
   state.with.db.set_origin(0, {});
   auto done = std::move(state.with.db.commit({&rest, 1}).front());
   if (!done) throw std::runtime_error{done.error().message}; // the next store finds out again that it was removed
+  state.migrates_ids = false;
+  if (auto migrated = migrate_ids(state.with.db); !migrated)
+    log().warn("Resources have no IDs yet: {}", migrated.error().message);
   note_writes(self, state, rest.writes, true);
   auto ended = std::move(state.member); // the answers below refer to it
   state.unanswered.clear();
@@ -358,6 +384,11 @@ caf::behavior store_actor(caf::event_based_actor* self, services& with) {
         add_change_history(state->with.db, change);
         enqueue(self, *state, std::move(change), [promise](const outcome<void>& done) { answer(promise, done); });
         return promise;
+      },
+      [state](const validate_change& request) {
+        auto records = state->with.db.read();
+        return answer_of(state->member ? validate_in_cluster(records, *request.what)
+                                       : check_references(records, *request.what));
       },
       [warnings](const warning_update& update) { warnings->add(update); },
       [self, state](flush) {

@@ -2,10 +2,15 @@
 
 #include "actors/operations/job_set.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "gateway/apply/apply_steps.hpp"
+#include "gateway/apply/change_effects.hpp"
 #include "gateway/apply/document.hpp"
+#include "gateway/apply/document_records.hpp"
 #include "gateway/apply/needed_restarts.hpp"
 #include "gateway/apply/revert_plan.hpp"
+#include "gateway/apply/sequence_check.hpp"
+#include "gateway/apply/value_erasure.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
@@ -33,12 +38,22 @@ struct apply_data {
 };
 using apply_ptr = std::shared_ptr<apply_data>;
 
+outcome<change_set> changes_of_source(const api_session& session, const change_source& source, bool validates) {
+  if (source.document) return source.document->read([&](auto post) { return plan_document(session, post, validates); });
+  if (!source.name) return plan_revert(session, source.event, source.force);
+  return source.released ? plan_release(session, *source.name, *source.released)
+                         : plan_document_revert(session, *source.name, source.force);
+}
+
 outcome<change_set_ptr> plan_source(const api_session& session, const change_source& source, bool validates) {
-  auto planned = source.document
-                     ? source.document->read([&](auto post) { return plan_document(session, post, validates); })
-                     : plan_revert(session, source.event, source.force);
-  if (planned && validates) planned->restarts = needed_restarts(session.with.db.read(), session.head.who, *planned);
-  return std::make_shared<const change_set>(TRY(std::move(planned)));
+  auto planned = TRY(changes_of_source(session, source, validates));
+  add_effects(session.with, planned);
+  if (validates) TRY(check_in_sequence(session, planned));
+  auto records = session.with.db.read();
+  if (validates) planned.restarts = needed_restarts(records, session.head.who, planned);
+  TRY(check_demands(records, source.head->demands));
+  TRY(check_confirmed(*source.head, planned.effects));
+  return std::make_shared<const change_set>(std::move(planned));
 }
 
 bool has_running_operation(const snapshot& records, const std::string& entity) {
@@ -83,7 +98,7 @@ void begin_exclusively(const apply_ptr& me, const change_set_ptr& changes, const
 operation_promise begin_source(const apply_ptr& me, const begin_changes& request) {
   operation_promise promise = promise_of(me->self);
   me->run([session = me->session_of(*request.head), request] { return plan_source(session, request, false); },
-          [me, head = request.head, promise](const outcome<change_set_ptr>& planned) {
+          [me, head = without_demands(request.head), promise](const outcome<change_set_ptr>& planned) {
             planned ? begin_exclusively(me, *planned, head, promise) : promise.deliver(planned.error());
           });
   return promise;
@@ -91,8 +106,10 @@ operation_promise begin_source(const apply_ptr& me, const begin_changes& request
 
 outcome<previewed_changes> preview_source(const api_session& session, const change_source& source) {
   auto changes = TRY(plan_source(session, source, true));
-  return previewed_changes{make_forecast(*saga_of(changes, source.head), "", "", session.with.db.read()),
-                           shown_plan(*changes)};
+  auto records = session.with.db.read();
+  return previewed_changes{
+      with_consequences(make_forecast(*saga_of(changes, source.head), "", "", records), changes->effects),
+      shown_plan(records, *changes)};
 }
 
 template <class Reply, class Work>
@@ -107,14 +124,34 @@ reply_promise<Reply> answer_by_work(const apply_ptr& me, Work work) {
 caf::behavior apply_actor(caf::event_based_actor* self, services& with, local_api& api) {
   auto me = std::make_shared<apply_data>(apply_data{self, with, api, job_set::make(self, with, role::apply)});
   return handlers{
-      [me](const begin_changes& request) { return begin_source(me, request); },
+      [me](const begin_changes& request) {
+        if (!request.head->plan) return begin_source(me, request);
+        return answer_by_work<operation_record>(me, [session = me->session_of(*request.head), request] {
+          return preview_source(session, request).map([](const previewed_changes& shown) { return shown.forecast; });
+        });
+      },
+      [me](const show_documents& request) {
+        using documents = show_documents::reply_type;
+        return answer_by_work<documents>(
+            me, [session = me->session_of(*request.head), name = request.name]() -> outcome<documents> {
+              if (!name) return shown_documents(session);
+              return shown_document(session, *name).map([](const auto& one) { return documents{one}; });
+            });
+      },
+      [me](const erase_value& request) {
+        return me->jobs->reply_with<erase_value::reply_type>(
+            request.head,
+            [&rest = me->api, request](job_context& job) { return erase_on_members(job, rest, request); });
+      },
       [me](const preview_changes& request) {
         return answer_by_work<previewed_changes>(
             me, [session = me->session_of(*request.head), request] { return preview_source(session, request); });
       },
       [me](const export_resources& request) {
         return answer_by_work<std::string>(me, [session = me->session_of(*request.head), request] {
-          return export_document(session, request.all_projects).map([](const auto& found) { return dump_json(found); });
+          return export_document(session, request.all_projects, request.targets).map([](const auto& found) {
+            return dump_json(found);
+          });
         });
       },
       [me](const step_act& act) {

@@ -4,6 +4,7 @@
 #include "actors/messaging/readiness.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/members.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "gateway/apply/applied_record.hpp"
 #include "gateway/apply/resource_actions.hpp"
 #include "gateway/apply/resource_trail.hpp"
@@ -15,9 +16,10 @@
 
 namespace troupe {
 
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(local_request, method, target, body, etag, idempotency_key, member)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(local_request, method, target, body, etag, idempotency_key, member,
+                                                if_id)
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(field_change, path, before, after)
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(planned_change, action, of, changes, created_at)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(planned_change, action, of, changes, created_at, to_trash, digest)
 
 namespace {
 
@@ -60,10 +62,16 @@ public:
     session_.head.who = caller_from_text(journal_->caller, with.db.read());
   }
 
-  outcome<step_result> change(const change_set& all, const planned_change& planned) {
+  outcome<step_result> change(const change_set& all, planned_change planned) {
+    const auto* listed = all.listing_of(planned.of);
+    if (listed != nullptr) {
+      planned.of.id = *listed->id;
+      secrets_ = listed->secrets;
+    }
     auto done = perform(planned);
     for (int attempt = 1; !done && is_retried_ && attempt < update_attempts; ++attempt)
       done = perform(planned, attempt);
+    if (done && listed != nullptr && planned.action == "create") done = note_created(*listed);
     if (done) done = observe_change(session_, all, planned);
     if (!done) return failure_of(planned.of, done.error());
     return step_result{{{}, {erase(table::meta, key_)}}};
@@ -123,6 +131,23 @@ private:
     return commit_write({table::meta, key_, dump_json(nlohmann::json(*journal_))});
   }
 
+  // The name may belong to another resource already.
+  outcome<void> note_created(const declared_resource& listed) const {
+    if (!has_ids(session_.with.db.read())) return {};
+    auto event = own_event();
+    if (!event) return fail(fault::precondition, "No event shows that the apply has created it");
+    *listed.id = event->read([](auto e) { return text(e.getResourceId()); });
+    return {};
+  }
+
+  // Before the request, whose event must not have their values. The dry run shows that the caller may set them.
+  outcome<void> declare_secrets(const resource_ref& of, const local_request& request) const {
+    auto marks = marks_of_secrets(session_.with.db.read(), of, secrets_);
+    if (marks.empty()) return {};
+    TRY(session_.dry_run(request));
+    return commit_and_wait(session_.with, {{}, marks});
+  }
+
   outcome<void> refresh_caller() {
     session_.head.who = TRY(with_current_permissions(session_.head.who, session_.with.db.read()));
     return {};
@@ -141,11 +166,11 @@ private:
       if (!record) return {};
       if (!journal_->document.empty() && !record->is_prunable_by(journal_->document))
         return fail(fault::in_use, "Another document lists it now");
-    } else if (is_replaced(one.of, journal_->since)) {
+    } else if (one.of.id.empty() && is_replaced(one.of, journal_->since)) {
       return {};
     }
     TRY(refresh_caller());
-    return delete_resource(session_, one.of, one.created_at);
+    return delete_resource(session_, one);
   }
 
   // The values that the resource has now are those that an undo restores.
@@ -163,7 +188,8 @@ private:
 
   outcome<local_request> prepare(planned_change& change) const {
     if (change.action == "update") return prepare_update(change);
-    if (change.action == "rename") return local_request{"POST", change.of.url(), change.body};
+    if (change.action == "rename") return change.of.request("POST", change.body);
+    if (!change.from_trash.empty()) return restore_request_of(change);
     if (change.action != "create") return power_request(change.of, change.action);
     local_request out{"POST", change.of.collection().url(), change.body};
     change.of.target.clear();
@@ -178,6 +204,8 @@ private:
     is_retried_ = false;
     TRY(refresh_caller());
     auto request = TRY(prepare(change));
+    if (change.action == "create" || change.action == "update") TRY(declare_secrets(change.of, request));
+    if (change.action == "create") session_.head.former_id = change.of.id;
     if (!change.of.path.starts_with("/1.0/cluster/")) // those requests start no operation
       request.idempotency_key = key_ + '/' + std::to_string(attempt);
     journal_ = step_journal{caller_text(session_.head.who), {std::move(change)}, std::move(request), "", last_event()};
@@ -288,18 +316,21 @@ private:
     if (change.action != "create") return restore_power_state(session, change);
     if (!event)
       return leave_in_place(change.of, "It was not deleted, because no event shows that the apply created it");
-    return take_back_creation(session, change.of, event->read([](auto e) { return to_changes(e.getChanges()); }));
+    return event->read([&](auto e) { return take_back_creation(session, change, e); });
   }
 
-  outcome<void> take_back_creation(const api_session& session, const resource_ref& of,
-                                   const field_changes& committed) const {
+  outcome<void> take_back_creation(const api_session& session, planned_change change,
+                                   schema::Event::Reader event) const {
+    auto& of = change.of;
+    of.id = event.getResourceId();
+    auto committed = to_changes(event.getChanges());
     if (find_applied_record(session.with.db.read(), of))
       return leave_in_place(of, "It was not deleted, because another document lists it now");
     if (auto alone = check_no_children(session.with.db.read(), of); !alone)
       return leave_in_place(of, alone.error().message);
     auto created = std::ranges::find(committed, field_path{"created_at"}, &field_change::path);
-    bool has_time = created != committed.end() && !created->is_redacted;
-    auto done = delete_resource(session, of, has_time ? created->after.get<std::string>() : "", true);
+    if (created != committed.end() && !created->is_redacted) change.created_at = created->after;
+    auto done = delete_resource(session, change, true);
     if (done || has_unknown_outcome(done.error()) || may_have_lost_reply(done.error())) return done;
     return leave_in_place(of, "It was not deleted: " + done.error().message); // something that has stayed uses it
   }
@@ -324,6 +355,7 @@ private:
   api_session session_;
   const std::string key_;
   std::optional<step_journal> journal_;
+  secret_names secrets_;
   bool is_recovered_ = false; // the undo follows a restart, or an attempt that has failed
   bool is_retried_ = false;   // the ETag has changed between the read and the update
 };

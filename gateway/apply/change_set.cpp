@@ -1,7 +1,6 @@
 #include "gateway/apply/change_set.hpp"
 
 #include "actors/resources/resource_id.hpp"
-#include "actors/store/change_history.hpp"
 #include "messages/config_key.hpp"
 #include "messages/percent.hpp"
 #include "messages/try.hpp"
@@ -40,8 +39,8 @@ outcome<void> check_deletion(const api_session& session, const resource_ref& of,
   auto found = TRY(session.with_all_permissions().find(of));
   if (!found) return {};
   if (!TRY(session.may("DELETE", of))) return fail(fault::forbidden, "not authorized");
-  auto config = found->metadata.value("expanded_config", config_map{});
-  if (of.type == "instance" && is_true(get(config, "security.protection.delete")))
+  auto config = found->metadata.value(of.type == "instance" ? "expanded_config" : "config", nlohmann::json{});
+  if (has_word("instance storage_volume", of.type) && is_true(config.value("security.protection.delete", "")))
     return fail(fault::forbidden, "It is protected from deletion (security.protection.delete)");
   for (const auto& user : found->metadata["used_by"])
     if (!leaving.contains(key_of_user(user.get<std::string>())) &&
@@ -68,6 +67,16 @@ void fill_restarts(capnp::List<schema::ChangePlan::Restart>::Builder into, const
   }
 }
 
+void fill_differences(capnp::List<schema::ChangePlan::Difference>::Builder into,
+                      const std::vector<fixed_difference>& from) {
+  for (unsigned i = 0; i < into.size(); ++i) {
+    into[i].setUrl(from[i].of.url());
+    into[i].setField(from[i].field);
+    into[i].setDeclared(from[i].declared);
+    into[i].setActual(from[i].actual);
+  }
+}
+
 } // namespace
 
 std::string resource_ref::url(std::string_view below) const {
@@ -85,10 +94,10 @@ std::string resource_ref::title() const {
   return project.empty() || project == "default" ? out : out + " in project \"" + project + '"';
 }
 
-bool resource_ref::has_data() const {
-  return has_word("instance instance_snapshot instance_backup image storage_pool storage_bucket storage_volume "
-                  "storage_volume_snapshot storage_volume_backup",
-                  type);
+const declared_resource* change_set::listing_of(const resource_ref& of) const {
+  auto at = std::ranges::find_if(
+      declared, [&](const auto& one) { return one.of.path == of.path && one.of.project == of.project; });
+  return at == declared.end() ? nullptr : &*at;
 }
 
 bool change_set::includes(std::string_view action, const resource_ref& of) const {
@@ -100,7 +109,7 @@ bool change_set::includes(std::string_view action, const resource_ref& of) const
 std::string change_set::deletions_digest() const {
   std::set<std::string> deleted;
   for (const auto& one : changes)
-    if (one.action == "delete") deleted.insert(one.of.url() + ' ' + one.created_at);
+    if (one.action == "delete") deleted.insert(one.of.url() + ' ' + one.created_at + one.of.id);
   return sha256_hex(joined(deleted, "\n"));
 }
 
@@ -119,7 +128,7 @@ std::shared_ptr<saga> saga_of(const std::shared_ptr<const change_set>& changes, 
     if (!deletes) plan->before.push_back(apply_step("apply.change", std::to_string(i), &one));
   }
   plan->before.push_back(apply_step("apply.record", "deletions"));
-  if (!changes->changes.empty()) plan->commit.events.push_back(changes->event);
+  if (!changes->changes.empty() || changes->kind == "apply.release") plan->commit.events.push_back(changes->event);
   if (!deletes) return plan;
   // A deletion cannot be taken back, so it follows the commit.
   plan->after = {apply_step("apply.delete", "deletions"), apply_step("apply.report", "deletions")};
@@ -127,20 +136,26 @@ std::shared_ptr<saga> saga_of(const std::shared_ptr<const change_set>& changes, 
   return plan;
 }
 
-message<schema::ChangePlan> shown_plan(const change_set& changes) {
+field_changes shown_changes(const snapshot& records, const change_set& all, const planned_change& one) {
+  auto secrets = declared_secrets(records, one.of.scope());
+  if (const auto* listed = all.listing_of(one.of)) secrets.insert(listed->secrets.begin(), listed->secrets.end());
+  return with_secrets_redacted(one.changes, secrets);
+}
+
+message<schema::ChangePlan> shown_plan(const snapshot& records, const change_set& changes) {
   return message<schema::ChangePlan>::make([&](schema::ChangePlan::Builder out) {
     std::set<std::string> touched;
     auto list = out.initResources(count(changes.changes));
     for (unsigned i = 0; i < list.size(); ++i) {
       const auto& one = changes.changes[i];
       touched.insert(one.of.key());
-      list[i].setAction(one.action);
+      list[i].setAction(one.from_trash.empty() ? one.action : "restore");
       list[i].setType(one.of.type);
       list[i].setProject(one.of.project);
       list[i].setName(one.of.type == "server" ? "" : one.of.name());
       list[i].setUrl(one.of.url());
       list[i].setLosesData(one.action == "delete" && one.of.has_data());
-      fill(list[i].initChanges(count(one.changes)), with_secrets_redacted(one.changes));
+      fill(list[i].initChanges(count(one.changes)), shown_changes(records, changes, one));
     }
     out.setUnchanged(static_cast<uint32_t>(
         std::ranges::count_if(changes.declared, [&](const auto& one) { return !touched.contains(one.of.key()); })));
@@ -148,6 +163,8 @@ message<schema::ChangePlan> shown_plan(const change_set& changes) {
     fill_urls(out.initAdopted(count(changes.adopted)), changes.adopted);
     fill_urls(out.initReleased(count(changes.released)), changes.released);
     fill_restarts(out.initRestarts(count(changes.restarts)), changes.restarts);
+    fill_differences(out.initDifferences(count(changes.differences)), changes.differences);
+    fill(out.initNotes(count(changes.notes)), changes.notes);
     out.setDeletionsDigest(changes.deletions_digest());
   });
 }
@@ -156,6 +173,7 @@ outcome<std::optional<local_reply>> api_session::find(const resource_ref& of) co
   auto found = call({"GET", of.url()});
   if (!found && found.error().code != fault::not_found) return tl::unexpected{found.error()};
   if (!found || !found->metadata.value("managed", true)) return std::nullopt; // an interface of the host is no network
+  if (!of.id.empty() && found->id != of.id) return std::nullopt;
   return std::move(*found);
 }
 
@@ -186,7 +204,9 @@ local_request update_request(const resource_ref& of, const local_reply& current,
   for (const char* derived : {"used_by", "expanded_config", "expanded_devices", "environment", "api_extensions"})
     body.erase(derived);
   for (const auto& one : changes) set_field(body, one.path, one.after);
-  return {"PUT", of.url(), std::move(body), current.etag};
+  auto out = of.request("PUT", std::move(body));
+  out.etag = current.etag;
+  return out;
 }
 
 std::string power_state_of(const nlohmann::json& instance) {

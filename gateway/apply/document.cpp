@@ -94,6 +94,23 @@ outcome<void> read_instance_fields(nlohmann::json& entry, document_entry& into, 
   return {};
 }
 
+// Other keys could then be hidden from the history, which administrators rely on.
+outcome<secret_names> take_secrets(nlohmann::json& entry, const std::string& where) {
+  secret_names out;
+  if (!entry.contains("config") || !entry["config"].is_object()) return out;
+  for (const auto& [key, value] : entry["config"].items()) {
+    if (!value.is_object()) continue;
+    if (value.size() != 1 || !value["secret"].is_string())
+      return document_error(where, key + R"( must be text, or {"secret": TEXT})");
+    value = nlohmann::json(value["secret"]);
+    if (matches_key("user.* environment.* cloud-init.*", key))
+      out.insert(key);
+    else if (!is_secret_value({"config", key}, value))
+      return document_error(where, key + " cannot be a secret; user.*, environment.*, cloud-init.* and passwords can");
+  }
+  return out;
+}
+
 /// With all fields of the entries of its lists, as a GET returns them.
 outcome<nlohmann::json> canonical_form(const document_list& list, const nlohmann::json& body) {
   capnp::MallocMessageBuilder builder;
@@ -107,6 +124,7 @@ outcome<nlohmann::json> canonical_form(const document_list& list, const nlohmann
 outcome<document_entry> parse_entry(const document_list& list, nlohmann::json entry, const std::string& project,
                                     std::string where) {
   if (!entry.is_object()) return document_error(where, "it must be an object with a name");
+  auto secrets = TRY(take_secrets(entry, where));
   convert_to_type(entry, list.post);
   auto name = TRY(take_name(entry, list.name_field, where));
   if (const auto* kind = find_resource_kind(list.type)) name = kind->canonical_name(name);
@@ -125,6 +143,13 @@ outcome<document_entry> parse_entry(const document_list& list, nlohmann::json en
   auto whole = fields_of(*canonical, list.fields);
   for (const auto& [path, value] : fields_of(entry, list.fields, true))
     if (path.size() > 1 || !canonical->at(path[0]).is_object()) out.values[path] = value_at(whole, path);
+  for (auto devices = entry.value("devices", nlohmann::json{}); const auto& [device, options] : devices.items())
+    if (options.is_null()) { // removes it
+      out.values[{"devices", device, "type"}] = nullptr;
+      entry["devices"].erase(device);
+    }
+  out.secrets = std::move(secrets);
+  out.source = entry.value("source", nlohmann::json{});
   out.body = std::move(entry);
   out.body[list.name_field] = name;
   return out;
@@ -191,7 +216,7 @@ const std::vector<document_list>& document_lists() {
                    capnp::Schema::from<schema::VolumesPost>()});
     out.push_back(list_of_kind("profile"));
     out.push_back({"instances", "instance", "/1.0/instances/{name}", "", "name", "always",
-                   "config description devices profiles", "source type",
+                   "config description devices profiles", "architecture source type",
                    capnp::Schema::from<schema::CreateInstance>()});
     return out;
   }();

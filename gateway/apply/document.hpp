@@ -1,6 +1,6 @@
 #pragma once
 
-#include "gateway/apply/change_set.hpp"
+#include "gateway/apply/applied_record.hpp"
 
 namespace troupe {
 
@@ -39,7 +39,11 @@ outcome<apply_document> parse_document(std::string_view text, const std::string&
 /// whether it would accept the changes that do not depend on earlier ones.
 outcome<change_set> plan_document(const api_session& session, schema::ApplyPost::Reader post, bool validates);
 
+/// What the same apply would change now. `live` is what a GET shows.
+field_changes changes_to_reapply(const applied_record& last, const nlohmann::json& live);
+
 /// The document of what the caller can see in the session's project, or in all projects. Secrets are redacted.
-outcome<nlohmann::json> export_document(const api_session& session, bool all_projects);
+/// `targets`: instances and volumes name their cluster members.
+outcome<nlohmann::json> export_document(const api_session& session, bool all_projects, bool targets);
 
 } // namespace troupe

@@ -1,7 +1,6 @@
 #include "gateway/apply/document.hpp"
 
 #include "actors/records/project_homes.hpp"
-#include "actors/store/change_history.hpp"
 #include "messages/config_key.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
@@ -26,12 +25,24 @@ void add_instance_fields(nlohmann::json& entry, const nlohmann::json& live) {
   entry["state"] = power_state_of(live) == "stopped" ? "stopped" : "running";
 }
 
-nlohmann::json exported_entry(const document_list& list, const nlohmann::json& live) {
+// A creation turns on the features that it does not name.
+void add_unset_features(nlohmann::json& project) {
+  for (std::string feature : {"images", "profiles", "storage.volumes", "storage.buckets"})
+    project["config"].emplace("features." + feature, "false");
+}
+
+nlohmann::json exported_entry(const document_list& list, const nlohmann::json& live, const secret_names& secrets) {
   nlohmann::json out{{list.name_field, live[list.name_field]}};
+  bool has_image = live["config"].contains("volatile.base_image"); // which brings its image.* keys
   for (const auto& [path, value] : fields_of(live, list.fields + ' ' + list.fixed))
-    if (path[0] != "config" || !(path[1].starts_with("volatile.") || path[1].starts_with("image.")))
-      set_field(out, path, is_secret_value(path, value) ? nlohmann::json(redacted_value) : value);
+    if (path[0] != "config" || !(path[1].starts_with("volatile.") || (has_image && path[1].starts_with("image."))))
+      set_field(out, path, is_secret_value(path, value, secrets) ? nlohmann::json(redacted_value) : value);
+  if (has_image) out.erase("architecture");
   if (list.type == "instance") add_instance_fields(out, live);
+  if (live[list.name_field] == "default")
+    out["description"] = live["description"]; // it may exist there, with a description
+  else if (list.type == "project")
+    add_unset_features(out);
   return out;
 }
 
@@ -56,14 +67,17 @@ std::vector<std::string> parents_in(const api_session& session, const nlohmann::
 }
 
 outcome<void> export_list(const api_session& session, nlohmann::json& document, const document_list& list,
-                          const std::string& project) {
+                          const std::string& project, bool targets) {
   if (home_of(session.with.db.read(), project, feature_named(list.feature)) != project) return {};
   for (const auto& parent : parents_in(session, document, list, project))
     for (const auto& live : TRY(list_collection(session, list.ref(project, parent, "")))) {
       if (!live.value("managed", true) || live.value("ephemeral", false)) continue;
       auto name = live.value(list.name_field, "");
       if (name.find('/') != std::string::npos) continue; // a snapshot among the volumes
-      auto entry = exported_entry(list, live);
+      auto entry = exported_entry(list, live, declared_secrets(session.with.db.read(), project));
+      if (auto member = live.value("location", "");
+          targets && holds_data(list.type) && !member.empty() && member != "none")
+        entry["target"] = member;
       TRY(add_omitted_secrets(session, list.ref(project, parent, name), entry));
       entry["project"] = project;
       if (!parent.empty()) entry[list.parent] = parent;
@@ -74,7 +88,7 @@ outcome<void> export_list(const api_session& session, nlohmann::json& document, 
 
 } // namespace
 
-outcome<nlohmann::json> export_document(const api_session& session, bool all_projects) {
+outcome<nlohmann::json> export_document(const api_session& session, bool all_projects, bool targets) {
   auto out = nlohmann::json::object();
   const auto& lists = document_lists();
   std::vector<std::string> projects;
@@ -82,10 +96,12 @@ outcome<nlohmann::json> export_document(const api_session& session, bool all_pro
     if (!all_projects && live["name"] != session.head.project) continue;
     projects.push_back(live["name"]);
     // Only an administrator could apply it.
-    if (session.head.who.level == trust::full) out["projects"].push_back(exported_entry(lists.front(), live));
+    if (session.head.who.level == trust::full)
+      out["projects"].push_back(
+          exported_entry(lists.front(), live, declared_secrets(session.with.db.read(), projects.back())));
   }
   for (const auto& list : std::span{lists}.subspan(1))
-    for (const auto& project : projects) TRY(export_list(session, out, list, project));
+    for (const auto& project : projects) TRY(export_list(session, out, list, project, targets));
   return out;
 }
 

@@ -1,13 +1,15 @@
 #include "gateway/apply/document.hpp"
 
-#include "actors/config/config_keys.hpp"
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/project_homes.hpp"
-#include "actors/store/change_history.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "gateway/apply/applied_record.hpp"
+#include "gateway/apply/document_records.hpp"
+#include "gateway/apply/fixed_fields.hpp"
 #include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {
@@ -65,7 +67,7 @@ nlohmann::json wanted_value(const field_path& path, const field_values& declared
   return last == nullptr || is_set_by_server(path) ? now : value_at(last->observed, path);
 }
 
-field_changes changes_of_entry(const document_entry& entry, const applied_record* last, const field_values& live) {
+field_changes changes_of_entry(const declared_resource& entry, const applied_record* last, const field_values& live) {
   auto wanted = live;
   wanted.insert(entry.values.begin(), entry.values.end());
   if (last != nullptr) {
@@ -79,29 +81,26 @@ field_changes changes_of_entry(const document_entry& entry, const applied_record
   return out;
 }
 
-outcome<void> check_fixed_fields(const document_entry& entry, const nlohmann::json& live) {
-  for (std::string field : {"type", "content_type"})
-    if (auto given = entry.body.value(field, nlohmann::json{});
-        given.is_string() && !given.get_ref<const std::string&>().empty() && given != live[field])
-      return fail(fault::invalid, "Its " + field + " is " + dump_json(live[field]) + ", which cannot be changed");
-  return {};
+/// For a resource to which another document was applied since. Nothing counts as drift, but what only this one has
+/// declared, and no longer does, is removed.
+applied_record as_applied_by(const applied_record& record, const std::string& document, const field_values& declared,
+                             const field_values& live) {
+  applied_record out{document, record.of, record.earlier.at(document), live};
+  std::erase_if(out.declared, [&](const auto& field) {
+    auto is_of_other = [&](const auto& other) { return other.first != document && other.second.contains(field.first); };
+    return declared.contains(field.first) || record.declared.contains(field.first) ||
+           std::ranges::any_of(record.earlier, is_of_other);
+  });
+  return out;
 }
 
-/// The part of a request's validation that needs no other resource.
-outcome<void> check_changed_settings(const planned_change& change, const nlohmann::json& body) {
-  if (!has_word("instance profile", change.of.type)) return {};
-  auto after = fields_of(body, "config devices");
-  config_map config;
-  device_map devices;
-  for (const auto& [path, value] : after) {
-    auto is_changed = [&at = path](const field_change& one) {
-      return one.path.size() > 1 && one.path[0] == at[0] && one.path[1] == at[1];
-    };
-    if (!value.is_string() || path.size() < 2 || std::ranges::none_of(change.changes, is_changed)) continue;
-    (path[0] == "config" ? config : devices[path[1]]).emplace(path.back(), value.get<std::string>());
-  }
-  TRY(check_instance_config(config));
-  return check_devices(devices);
+error with_drift_named(error why, const field_changes& changes) {
+  std::vector<std::string> names;
+  for (const auto& one : changes)
+    if (one.is_drift) names.push_back(field_name(one.path));
+  if (!names.empty())
+    why.message += ". The apply would undo changes by hand, unless the document has them: " + joined(names, ", ");
+  return why;
 }
 
 class document_planner {
@@ -115,8 +114,8 @@ public:
   }
 
   outcome<change_set> plan(bool prunes) && {
-    read_applied_records();
-    for (const auto& entry : document_.entries) {
+    applied_ = applied_records_of(session_.with.db.read(), out_.document);
+    for (auto& entry : document_.entries) {
       if (auto good = plan_entry(entry); !good) return failure_of(entry.of, good.error());
       out_.declared.push_back(entry);
       applied_.erase(entry.of.key());
@@ -125,6 +124,10 @@ public:
     out_.changes.insert(out_.changes.end(), starts_.begin(), starts_.end());
     if (!document_.name.empty()) TRY(plan_unlisted(prunes));
     TRY(check_deletions(session_, out_, changing_));
+    if (!out_.adopted.empty() || !out_.released.empty() ||
+        std::ranges::count(out_.changes, "delete", &planned_change::action) > 0)
+      TRY(check_may_change_document(session_, document_.name));
+    if (validates_) note_renamed_resources(session_, out_);
     config_map counts;
     for (const auto& one : out_.changes)
       counts[one.action] = std::to_string(std::ranges::count(out_.changes, one.action, &planned_change::action));
@@ -134,14 +137,6 @@ public:
   }
 
 private:
-  void read_applied_records() {
-    session_.with.db.read().scan(table::counters, applied_prefix, [&](std::string_view key, std::string_view bytes) {
-      auto record = applied_record::parse(bytes);
-      if (record.listings.contains(out_.document)) applied_.emplace(key, std::move(record));
-      return true;
-    });
-  }
-
   /// Whether the entry's project has resources of that kind already. It may get them with this apply.
   outcome<bool> has_own_already(const document_entry& entry) const {
     const auto &feature = entry.list->feature, &project = entry.of.project;
@@ -160,10 +155,16 @@ private:
                                     "); list it with \"project: default\"");
   }
 
-  outcome<void> plan_entry(const document_entry& entry) {
+  outcome<void> plan_entry(document_entry& entry) {
+    if (!entry.secrets.empty()) TRY(check_has_ids(session_.with.db.read(), "A secret in a document"));
     auto live = TRY(has_own_already(entry)) ? TRY(session_.find(entry.of)) : std::nullopt;
     if (!live) return plan_new(entry);
     TRY(check_fixed_fields(entry, live->metadata));
+    *entry.id = entry.of.id = live->id;
+    for (auto found = TRY(fixed_differences(session_, entry, live->metadata)); auto& one : found) {
+      if (one.field == "image") entry.source = nullptr;
+      out_.differences.push_back(std::move(one));
+    }
     auto at = applied_.find(entry.of.key());
     const auto* last = at != applied_.end() && at->second.document == out_.document ? &at->second : nullptr;
     auto fields = fields_of(live->metadata, entry.fields);
@@ -172,7 +173,9 @@ private:
     if (!may_edit && !repeats_last_apply(entry.values, last, fields)) return fail(fault::forbidden, "not authorized");
     if (may_edit) TRY(check_placeholders(entry.values, fields));
     if (at == applied_.end() && !document_.name.empty()) out_.adopted.push_back(entry.of);
-    if (entry.values.contains({"state"})) plan_power(entry, power_state_of(live->metadata), last);
+    if (entry.values.contains({"state"})) TRY(plan_power(entry, live->metadata, last));
+    if (last == nullptr && at != applied_.end() && at->second.earlier.contains(out_.document))
+      last = &(at->second = as_applied_by(at->second, out_.document, entry.values, fields));
     auto changes = changes_of_entry(entry, last, fields);
     if (!may_edit) // a secret that GET hides is not drift
       std::erase_if(changes,
@@ -195,28 +198,33 @@ private:
     return add_change(entry, {"create", placed, changes, entry.body}, {"POST", placed.collection().url(), entry.body});
   }
 
-  void plan_power(const document_entry& entry, const std::string& now, const applied_record* last) {
+  outcome<void> plan_power(const document_entry& entry, const nlohmann::json& live, const applied_record* last) {
+    auto now = power_state_of(live);
     const auto& wanted = entry.values.at({"state"});
-    if (wanted == now) return;
+    if (wanted == now) return {};
+    if (wanted == "stopped" && live.value("ephemeral", false))
+      return fail(fault::invalid, "It is ephemeral, so a stop would delete it");
     bool is_drift = last != nullptr && value_at(last->declared, {"state"}) == wanted;
     field_changes change{{.path = {"state"}, .before = now, .after = wanted, .is_drift = is_drift}};
-    if (wanted == "stopped") return stops_.push_back({"stop", entry.of, change});
-    starts_.push_back({now == "frozen" ? "unfreeze" : "start", entry.of, change});
+    if (wanted == "stopped")
+      stops_.push_back({"stop", entry.of, change});
+    else
+      starts_.push_back({now == "frozen" ? "unfreeze" : "start", entry.of, change});
+    return {};
   }
 
-  // By a search of its text, which may see a dependency where there is none. That only skips the dry run.
-  bool depends_on_earlier_change(const document_entry& entry) const {
-    auto mentions = dump_json(entry.body) + entry.of.path + " default " + entry.of.project;
+  // By a search of its text, which may see a dependency where there is none. `check_in_sequence` validates those.
+  bool depends_on_earlier_change(const planned_change& change) const {
+    auto mentions = dump_json(change.body) + change.of.path + " default " + change.of.project;
     auto is_mentioned = [&](const planned_change& one) { return mentions.find(one.of.name()) != std::string::npos; };
-    return !stops_.empty() || std::ranges::any_of(out_.changes, is_mentioned);
+    return (!stops_.empty() && change.action == "update") || std::ranges::any_of(out_.changes, is_mentioned);
   }
 
   outcome<void> add_change(const document_entry& entry, planned_change change, const local_request& request) {
-    bool has_request = !request.method.empty();
-    if (validates_ && has_request && !depends_on_earlier_change(entry))
-      TRY(session_.dry_run(request));
-    else if (validates_)
-      TRY(check_changed_settings(change, has_request ? request.body : entry.body));
+    change.body = request.method.empty() ? entry.body : request.body;
+    change.had_dry_run = validates_ && !request.method.empty() && !depends_on_earlier_change(change);
+    if (change.had_dry_run)
+      TRY(session_.dry_run(request).map_error([&](const error& why) { return with_drift_named(why, change.changes); }));
     if (change.action == "update") changing_.insert(entry.of.key());
     out_.changes.push_back(std::move(change));
     return {};
@@ -237,7 +245,7 @@ private:
     const auto& lists = document_lists();
     // The resources of project default go last, because other projects may use them.
     std::multimap<std::tuple<bool, ptrdiff_t, size_t>, planned_change, std::greater<>> ordered;
-    for (const auto& [key, record] : applied_) {
+    for (auto& [key, record] : applied_) {
       bool is_permanent = record.of.name() == "default" && has_word("project profile", record.of.type);
       if (is_permanent || !record.is_prunable_by(out_.document)) {
         if (TRY(session_.may("PUT", record.of))) out_.released.push_back(record.of);
@@ -245,6 +253,7 @@ private:
       }
       auto live = TRY(session_.find(record.of));
       if (!live) continue;
+      record.of.id = live->id;
       auto list = std::ranges::find(lists, record.of.type, &document_list::type) - lists.begin();
       ordered.emplace(
           std::tuple{record.of.project != "default", list, SIZE_MAX - live->metadata["used_by"].size()},
@@ -259,15 +268,23 @@ private:
   }
 
   const api_session& session_;
-  const apply_document document_;
+  apply_document document_;
   const bool validates_;
-  std::map<std::string, applied_record, std::less<>> applied_;
+  std::map<std::string, applied_record> applied_;
   std::vector<planned_change> stops_, starts_;
   std::set<std::string> changing_;
   change_set out_;
 };
 
 } // namespace
+
+field_changes changes_to_reapply(const applied_record& last, const nlohmann::json& live) {
+  const auto& fields = std::ranges::find(document_lists(), last.of.type, &document_list::type)->fields;
+  auto out = changes_of_entry({last.of, fields, last.declared}, &last, fields_of(live, fields));
+  if (const auto& state = value_at(last.declared, {"state"}); !state.is_null() && state != power_state_of(live))
+    out.push_back({{"state"}, power_state_of(live), state});
+  return out;
+}
 
 outcome<change_set> plan_document(const api_session& session, schema::ApplyPost::Reader post, bool validates) {
   auto document = TRY(parse_document(view(post.getDocument()), session.head.project));

@@ -3,6 +3,7 @@
 #include "actors/records/error_record.hpp"
 #include "gateway/http/http_exchange.hpp"
 #include "gateway/http/http_parser.hpp"
+#include "gateway/http/id_headers.hpp"
 #include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
@@ -72,6 +73,8 @@ outcome<http_response> local_api::exchange(const header& head, const local_reque
   if (!request.body.is_null()) http->body = dump_json(request.body);
   if (!request.etag.empty()) http->headers.emplace_back("If-Match", request.etag);
   if (!request.idempotency_key.empty()) http->headers.emplace_back("Idempotency-Key", request.idempotency_key);
+  if (!request.if_id.empty()) http->headers.emplace_back(if_id_header, request.if_id);
+  if (!request.if_plan.empty()) http->headers.emplace_back(if_plan_header, request.if_plan);
   awaited<http_response> result;
   auto serve = [this, http, result, head, member = request.member] {
     serve_(std::move(*http), responder::into(with_.io, result), head, member);
@@ -86,7 +89,8 @@ outcome<local_reply> local_api::call(const header& head, const local_request& re
   if (!reply.is_object()) return fail(fault::unavailable, "The answer to " + request.target + " is incomplete");
   if (response.status >= 400) return tl::unexpected{error_of_response(response, reply.value("error", ""))};
   if (reply.value("type", "") != "async")
-    return local_reply{std::move(reply["metadata"]), std::string{find_header(response.headers, "ETag")}};
+    return local_reply{std::move(reply["metadata"]), std::string{find_header(response.headers, "ETag")},
+                       std::string{find_header(response.headers, id_header)}};
   auto query = request.target.substr(std::min(request.target.find("?project="), request.target.size()));
   header waiter; // the caller may have lost the permission to see it
   auto ended = call(waiter, {"GET", reply.value("operation", "") + "/wait" + query.substr(0, query.find('&'))});

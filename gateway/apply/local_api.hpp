@@ -13,11 +13,12 @@ struct local_request {
   nlohmann::json body = {};
   std::string etag = {}, idempotency_key = {};
   uint32_t member = 0; // the cluster member that has to serve it; 0: it is routed like any other
+  std::string if_id = {}, if_plan = {};
 };
 
 struct local_reply {
   nlohmann::json metadata;
-  std::string etag;
+  std::string etag, id;
 };
 
 /// The daemon's own REST API, for fibers. The request's header names the caller and the parent

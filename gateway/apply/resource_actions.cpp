@@ -1,5 +1,6 @@
 #include "gateway/apply/resource_actions.hpp"
 
+#include "gateway/apply/change_effects.hpp"
 #include "messages/try.hpp"
 
 namespace troupe {
@@ -33,21 +34,25 @@ outcome<void> delete_cached_images(const api_session& session, const std::string
   return {};
 }
 
-outcome<void> prepare_instance_deletion(const api_session& session, const resource_ref& of, const nlohmann::json& live,
-                                        bool is_unprotected) {
+outcome<void> lift_protection(const api_session& session, const resource_ref& of, const nlohmann::json& live,
+                              bool may_lift) {
   constexpr const char* protection = "security.protection.delete";
-  if (is_true(live["expanded_config"].value(protection, ""))) {
-    if (!is_unprotected) return fail(fault::forbidden, "It is protected from deletion (security.protection.delete)");
-    TRY(send_for_effect(session, {"PATCH", of.url(), {{"config", {{protection, "false"}}}}}));
-  }
-  return power_state_of(live) == "stopped" ? outcome<void>{}
-                                           : send_for_effect(session, power_request(of, "stop", true));
+  if (!is_true(live[of.type == "instance" ? "expanded_config" : "config"].value(protection, ""))) return {};
+  if (!may_lift) return fail(fault::forbidden, "It is protected from deletion (security.protection.delete)");
+  return send_for_effect(session, of.request("PATCH", {{"config", {{protection, "false"}}}}));
+}
+
+outcome<void> stop_for_deletion(const api_session& session, const planned_change& change, const nlohmann::json& live) {
+  if (power_state_of(live) == "stopped") return {};
+  if (change.to_trash && live.value("ephemeral", false)) // or the stop would destroy it
+    TRY(send_for_effect(session, change.of.request("PATCH", {{"ephemeral", false}})));
+  return send_for_effect(session, power_request(change.of, "stop", true));
 }
 
 } // namespace
 
 local_request power_request(const resource_ref& instance, const std::string& action, bool force) {
-  return {"PUT", instance.url("/state"), {{"action", action}, {"force", force}, {"timeout", stop_timeout_seconds}}};
+  return instance.request("PUT", {{"action", action}, {"force", force}, {"timeout", stop_timeout_seconds}}, "/state");
 }
 
 outcome<void> restore_power_state(const api_session& session, const planned_change& change) {
@@ -87,18 +92,30 @@ resource_ref subject_after(const planned_change& change) {
 outcome<void> rename_back(const api_session& session, const planned_change& change) {
   const auto& name = change.changes.front();
   auto renamed = subject_after(change);
-  return send_for_effect(session, {"POST", renamed.url(), {{"name", name.before}, {"server_name", name.before}}});
+  return send_for_effect(session, renamed.request("POST", {{"name", name.before}, {"server_name", name.before}}));
 }
 
-outcome<void> delete_resource(const api_session& session, const resource_ref& of, const std::string& created_at,
-                              bool is_unprotected) {
+outcome<void> delete_resource(const api_session& session, const planned_change& change, bool is_unprotected) {
+  const auto& of = change.of;
   return with_current(session, of, [&](const local_reply& live) -> outcome<void> {
-    if (!created_at.empty() && live.metadata.value("created_at", "") != created_at) return {};
+    if (!change.created_at.empty() && live.metadata.value("created_at", "") != change.created_at) return {};
     TRY(check_no_children(session.with.db.read(), of));
-    if (of.type == "instance") TRY(prepare_instance_deletion(session, of, live.metadata, is_unprotected));
+    TRY(check_same_effects(session.with.db.read(), change));
+    if (of.type == "instance" || of.type == "storage_volume")
+      TRY(lift_protection(session, of, live.metadata, is_unprotected));
+    if (of.type == "instance") TRY(stop_for_deletion(session, change, live.metadata));
     if (of.type == "project") TRY(delete_cached_images(session, of.name()));
-    return send_for_effect(session, {"DELETE", of.url()});
+    auto request = of.request("DELETE");
+    request.if_plan = change.digest;
+    if (change.to_trash)
+      request.target += request.target.find('?') == std::string::npos ? "?trash=true" : "&trash=true";
+    return session.call(request).map([](auto&&) {}); // the next attempt sees whether it is gone
   });
+}
+
+local_request restore_request_of(const planned_change& change) {
+  return resource_ref{"", change.of.project, "/1.0/trash/" + change.from_trash}.request(
+      "POST", nlohmann::json::object(), "/restore");
 }
 
 outcome<void> while_unavailable(const std::function<outcome<void>()>& attempt) {

@@ -16,10 +16,10 @@ outcome<void> update_fields(const api_session& session, const resource_ref& of, 
 resource_ref subject_after(const planned_change& change);
 outcome<void> rename_back(const api_session& session, const planned_change& change);
 
-/// Stops an instance first, and deletes the cached images of a project. Unless `created_at` is empty, a resource with
-/// another creation time stays. `is_unprotected` overrides security.protection.delete.
-outcome<void> delete_resource(const api_session& session, const resource_ref& of, const std::string& created_at,
-                              bool is_unprotected = false);
+/// Stops an instance first, and deletes the cached images of a project. `is_unprotected` overrides
+/// security.protection.delete.
+outcome<void> delete_resource(const api_session& session, const planned_change& change, bool is_unprotected = false);
+local_request restore_request_of(const planned_change& change);
 
 /// Repeats `attempt` for a minute while a cluster member or the quorum is missing, as after a restart.
 outcome<void> while_unavailable(const std::function<outcome<void>()>& attempt);

@@ -115,7 +115,8 @@ resource_ref subject_of_event(schema::Event::Reader event) {
   if (type == "config") type = "server";
   if (type == "auth_group") type = "group";
   auto guard = guard_of_path(view(event.getProject()), path);
-  return {type, guard.type == "project" ? "" : guard.project, path};
+  return {type, guard.type == "project" ? "" : guard.project, path, "",
+          is_resource_type(type) ? text(event.getResourceId()) : ""};
 }
 
 bool is_resource_type(const std::string& type) {
@@ -152,8 +153,10 @@ std::set<field_path> fields_updated_since(const store& db, const resource_ref& o
   std::set<field_path> out;
   scan_lifecycle(db, event, [&](const snapshot&, const message<schema::Event>& later) {
     later.read([&](schema::Event::Reader e) {
-      if (path_of_source(e) != of.path || !view(e.getAction()).ends_with("-updated")) return;
-      if (holding_project(e, subject_of_event(e)) != project) return;
+      if (!view(e.getAction()).ends_with("-updated")) return;
+      if (of.id.empty() ? path_of_source(e) != of.path || holding_project(e, subject_of_event(e)) != project
+                        : view(e.getResourceId()) != of.id)
+        return;
       for (auto one : e.getChanges()) out.insert(to_vector(one.getPath()));
     });
     return true;
@@ -209,6 +212,28 @@ std::optional<message<schema::Event>> event_of_request(const store& db, uint64_t
     });
     return !out;
   });
+  return out;
+}
+
+outcome<std::vector<message<schema::Event>>> events_of_operation(const store& db, schema::Event::Reader last) {
+  auto id = text(last.getOperation());
+  auto own = keys_of(db.read(), table::history, history_prefix("operation", view(last.getProject()), id));
+  auto operation = load<schema::Operation>(db.read(), table::operations, id);
+  auto oldest = load<schema::Event>(db.read(), table::events, event_key(db.first_seq()));
+  if (own.empty() || !operation || (db.first_seq() > 1 && oldest && oldest->read([](auto e) {
+        return e.getTime();
+      }) > operation->read([](auto op) { return op.getCreatedAt(); })))
+    return fail(fault::not_found, "The history no longer has the whole operation");
+  if (!is_over(state_of(*operation))) return fail(fault::busy, "The operation has not ended yet");
+  std::vector<message<schema::Event>> out;
+  // In a cluster, the events of its parts can arrive before its own.
+  bool is_relayed = last.getOriginCursor().size() > 0;
+  scan_lifecycle(db, is_relayed ? 0 : event_seq(own.front()),
+                 [&](const snapshot&, const message<schema::Event>& event) {
+                   if (std::ranges::count(event.read([](auto e) { return to_vector(e.getAncestors()); }), id) > 0)
+                     out.push_back(event);
+                   return true;
+                 });
   return out;
 }
 

@@ -5,7 +5,8 @@
 
 namespace troupe {
 
-// Most resources have no ID, so these functions follow them through this member's event log. They block.
+// What this member's event log says about a resource. Events and journals from before it had an ID name only its URL,
+// so these functions also follow names. They block.
 
 /// The resource that a lifecycle event is about, by the name that it had then.
 resource_ref subject_of_event(schema::Event::Reader event);
@@ -37,5 +38,8 @@ bool is_in_same_project(const snapshot& records, const resource_ref& of, schema:
 /// after the event `since`.
 std::optional<message<schema::Event>> event_of_request(const store& db, uint64_t since, std::string_view operation,
                                                        std::string_view key, const planned_change& change);
+
+/// The lifecycle events of the child operations of the operation that has caused `last`, oldest first.
+outcome<std::vector<message<schema::Event>>> events_of_operation(const store& db, schema::Event::Reader last);
 
 } // namespace troupe

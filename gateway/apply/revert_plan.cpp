@@ -1,29 +1,19 @@
 #include "gateway/apply/revert_plan.hpp"
 
 #include "actors/events/subscription.hpp"
-#include "actors/records/members.hpp"
-#include "actors/store/change_history.hpp"
+#include "actors/records/names.hpp"
+#include "gateway/apply/applied_record.hpp"
+#include "gateway/apply/document.hpp"
+#include "gateway/apply/event_reverse.hpp"
 #include "gateway/apply/resource_trail.hpp"
 #include "gateway/views/event_scope.hpp"
 #include "messages/config_key.hpp"
-#include "messages/json_text.hpp"
-#include "messages/resource_kinds.hpp"
+#include "messages/time.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {
-
-using planned_changes = std::vector<planned_change>;
-
-struct power_reverse {
-  std::string_view event, action, from, to;
-};
-constexpr power_reverse power_reverses[] = {{"instance-started", "stop", "running", "stopped"},
-                                            {"instance-stopped", "start", "stopped", "running"},
-                                            {"instance-shutdown", "start", "stopped", "running"},
-                                            {"instance-paused", "unfreeze", "frozen", "running"},
-                                            {"instance-resumed", "freeze", "running", "frozen"}};
 
 outcome<message<schema::Event>> find_event(const api_session& session, const std::string& name) {
   auto seq = parse_number<uint64_t>(name);
@@ -36,185 +26,125 @@ outcome<message<schema::Event>> find_event(const api_session& session, const std
   }
   auto event = load<schema::Event>(session.with.db.read(), table::events, event_key(*seq));
   auto is_visible = [&who = session.head.who](schema::Event::Reader e) {
-    return may_follow(who, view(e.getProject())) && may_see_changes(who, e);
+    return may_follow(who, view(e.getProject())) && (e.getAction() == "document-applied" || may_see_changes(who, e));
   };
   if (!event || !event->read(is_visible)) return fail(fault::not_found, "Event not found; it may have expired");
   return *event;
 }
 
-tl::unexpected<error> irreversible(const std::string& why) { return fail(fault::unsupported, why); }
+/// Takes back the changes of an apply, last first. Of a resource that it has created or deleted, only that counts.
+class apply_reverter {
+public:
+  apply_reverter(revert_session session, std::vector<std::string>& notes)
+      : session_{std::move(session)}, notes_{notes} {}
 
-std::string shown_value(const field_path& path, const nlohmann::json& value) {
-  if (value.is_null()) return "unset";
-  return is_secret_value(path, value) ? redacted_value : dump_json(value);
-}
-
-// A deleted resource is created again, so it is the resources around it that must be the same.
-outcome<void> check_same_subject(const api_session& session, const resource_ref& of, schema::Event::Reader event) {
-  bool is_deleted = view(event.getAction()).ends_with("-deleted");
-  if (!is_resource_type(of.type) || (is_deleted ? of.has_data() : !TRY(session.find(of)))) return {};
-  const auto& db = session.with.db;
-  bool is_in_project = is_in_same_project(db.read(), of, event);
-  if (is_in_project && is_same_since(db, is_deleted ? of.collection() : of, event.getSeq())) return {};
-  return fail(fault::precondition, is_deleted ? "Its project or parent was deleted or renamed since the event"
-                                              : "It is another one of the same name");
-}
-
-// A move to another project is announced as a creation and a deletion, in one commit.
-bool is_move_between_projects(const snapshot& records, schema::Event::Reader created) {
-  auto next = load<schema::Event>(records, table::events, event_key(created.getSeq() + 1));
-  return next && next->read([&](schema::Event::Reader e) {
-    return view(e.getAction()) == "instance-deleted" && e.getOperation() == created.getOperation();
-  });
-}
-
-outcome<void> check_not_redacted(const field_changes& changes) {
-  for (const auto& one : changes)
-    if (one.is_redacted && !one.before.is_null())
-      return irreversible("The old value of " + field_name(one.path) + " is secret or too long, and was not recorded");
-  return {};
-}
-
-// A redacted value cannot be compared, and the revert would unset its successor for good.
-outcome<void> check_secrets_unchanged(const api_session& session, const resource_ref& of, uint64_t event,
-                                      const field_changes& reverse) {
-  if (std::ranges::none_of(reverse, &field_change::is_redacted)) return {};
-  auto updated = fields_updated_since(session.with.db, of, event);
-  for (const auto& one : reverse)
-    if (one.is_redacted && updated.contains(one.path))
-      return fail(fault::precondition, field_name(one.path) + " has changed again; force the revert to unset it");
-  return {};
-}
-
-/// What is left of the reverse: a field that has its old value again needs no change.
-outcome<field_changes> remaining_reverse(const field_changes& changes, const nlohmann::json& live, bool force) {
-  field_changes out;
-  for (auto one : reversed(changes)) {
-    auto now = value_at(fields_of(live, one.path[0]), one.path);
-    if (now == one.after && !(one.is_redacted && one.after.is_null() && live.contains("secrets"))) continue;
-    if (now != one.before && !one.is_redacted && !force)
-      return fail(fault::precondition, field_name(one.path) + " has changed again and is " +
-                                           shown_value(one.path, now) +
-                                           " now; revert the later change first, or force the revert");
-    if (!one.is_redacted) one.before = now;
-    if (one.is_redacted && live.contains("secrets")) one.after = ""; // a sink keeps a secret that a PUT omits
-    out.push_back(std::move(one));
+  outcome<planned_changes> plan(schema::Event::Reader applied) && {
+    auto members = all_members(session_.with.db.read());
+    std::erase_if(members, [](auto& one) { return !one.online || one.state == member_state::JOINING; });
+    TRY(await_events_of(session_.with, members));
+    auto events = TRY(events_of_operation(session_.with.db, applied));
+    for (const auto& event : events)
+      event.read([&](schema::Event::Reader e) {
+        if (view(e.getAction()).ends_with("-created")) created_.insert(subject_of_event(e).key());
+      });
+    for (auto event = events.rbegin(); event != events.rend(); ++event)
+      TRY(event->read([&](auto e) { return add(e); }));
+    auto rank = [](const planned_change& one) {
+      return one.action == "delete" ? 2 : has_word("start freeze", one.action) ? 1 : 0;
+    };
+    std::ranges::stable_sort(session_.earlier, {}, rank);
+    notes_.push_back("This reverts the apply of " + to_rfc3339(applied.getTime()) + ", event " +
+                     std::to_string(applied.getSeq()));
+    if (!deleted_.empty())
+      notes_.emplace_back("The document manages what comes back only after an apply that lists it");
+    for (const auto& one : session_.earlier) TRY(check_still_listed(one, applied));
+    return std::move(session_.earlier);
   }
-  return out;
-}
 
-outcome<planned_changes> revert_update(const api_session& session, resource_ref of, schema::Event::Reader event,
-                                       bool force) {
-  auto changes = to_changes(event.getChanges());
-  if (changes.empty()) return irreversible("The event records no old values");
-  TRY(check_not_redacted(changes));
-  if (std::ranges::any_of(changes, &field_change::is_member_only))
-    of.target = find_member(session.with.db.read(), event.getOrigin()).value_or(member_facts{}).name;
-  auto live = TRY(session.find(of));
-  if (!live) return fail(fault::not_found, "It no longer exists");
-  auto reverse = TRY(remaining_reverse(changes, live->metadata, force));
-  if (reverse.empty()) return planned_changes{};
-  if (!force) TRY(check_secrets_unchanged(session, of, event.getSeq(), reverse));
-  if (!of.path.starts_with("/1.0/cluster/")) TRY(session.dry_run(update_request(of, *live, reverse)));
-  return planned_changes{{.action = "update", .of = of, .changes = reverse, .overwrites = force}};
-}
-
-outcome<planned_changes> revert_creation(const api_session& session, const resource_ref& of,
-                                         schema::Event::Reader event, bool force) {
-  auto live = TRY(session.find(of));
-  if (!live) return planned_changes{};
-  if (is_move_between_projects(session.with.db.read(), event))
-    return irreversible("It was moved here from another project; move it back instead");
-  auto changes = to_changes(event.getChanges());
-  auto created = std::ranges::find(changes, field_path{"created_at"}, &field_change::path);
-  if (of.has_data() && created == changes.end())
-    return irreversible("The event does not identify it beyond its name; delete it directly");
-  if (created != changes.end() && created->after != live->metadata["created_at"])
-    return fail(fault::precondition, "It is another one of the same name");
-  if (!of.has_data() && find_resource_kind(of.type) != nullptr) {
-    auto reverse = TRY(remaining_reverse(changes, live->metadata, force));
-    if (!force) TRY(check_secrets_unchanged(session, of, event.getSeq(), reverse));
+private:
+  outcome<void> check_still_listed(const planned_change& one, schema::Event::Reader applied) const {
+    if (one.action != "delete" || session_.force) return {};
+    auto listings = find_applied_record(session_.with.db.read(), one.of).value_or(applied_record{}).listings;
+    bool is_own = listings.erase(in_project(view(applied.getProject()), view(applied.getEntity()))) > 0 ||
+                  applied.getEntity() == "unnamed";
+    if (is_own && std::ranges::all_of(listings, [](const auto& other) { return other.first.ends_with('/'); }))
+      return {};
+    return failure_of(
+        one.of,
+        {fault::in_use, "It was released, or another document lists it; force the revert to delete it all the same"});
   }
-  return planned_changes{
-      {.action = "delete", .of = of, .created_at = created == changes.end() ? "" : created->after.get<std::string>()}};
-}
 
-outcome<planned_changes> revert_deletion(const api_session& session, const resource_ref& of,
-                                         schema::Event::Reader event, bool force) {
-  if (of.has_data()) return irreversible("Its data was deleted; restore it from a backup");
-  const auto* kind = find_resource_kind(of.type);
-  if (kind == nullptr) return irreversible("The history does not hold all that is needed to create it again");
-  auto changes = to_changes(event.getChanges());
-  if (changes.empty() && !event.hasChanges() && of.type == "network")
-    return irreversible("The event records no old values");
-  TRY(check_not_redacted(changes));
-  if (TRY(session.find(of))) return fail(fault::already_exists, "It exists again");
-  auto is_loss = [](const field_change& one) { return one.path[0] == deleted_with_field; };
-  if (auto lost = std::ranges::find_if(changes, is_loss); lost != changes.end() && !force)
-    return irreversible("The history does not hold the " + lost->path.back() + " that were deleted with it (" +
-                        dump_json(lost->before) + "); force the revert to create it without them");
-  std::erase_if(changes, is_loss);
-  nlohmann::json body{{kind->name_field, of.name()}};
-  for (const auto& one : changes)
-    if (!one.is_member_only) set_field(body, one.path, one.before);
-  if (of.type == "project") // a create turns on the features that it does not name
-    for (std::string feature : {"images", "profiles", "storage.volumes", "storage.buckets"})
-      body["config"].emplace("features." + feature, "false");
-  TRY(session.dry_run({"POST", of.collection().url(), body}));
-  return planned_changes{{"create", of, reversed(changes), body}};
-}
+  outcome<void> add(schema::Event::Reader event) {
+    auto of = subject_of_event(event);
+    auto action = view(event.getAction()), verb = action.substr(action.rfind('-') + 1);
+    if (std::ranges::count(document_lists(), of.type, &document_list::type) == 0) return {}; // an image, a trash entry
+    if (!may_see_changes(session_.head.who, event))
+      return fail(fault::forbidden, "not authorized: the apply has changed a resource that you may not see");
+    bool is_new = created_.contains(of.key()) || created_.contains(applied_key("", "/1.0/projects/" + of.project));
+    if ((is_new && verb != "created") || (verb == "updated" && event.getChanges().size() == 0)) return {};
+    if (auto deleted = deleted_.find(of.key()); deleted != deleted_.end()) {
+      if (verb == "stopped" && !deleted->second)
+        session_.earlier.push_back({"start", of, {{{"state"}, "stopped", "running"}}});
+      return {};
+    }
+    bool is_back = verb == "deleted" && !of.id.empty() && TRY(session_.find(of));
+    if (verb == "deleted") deleted_[of.key()] = is_back;
+    if (is_back) return {};
+    auto changes = reverse_of_event(session_, event);
+    if (!changes) return leave_out(of, changes.error());
+    std::ranges::move(*changes, std::back_inserter(session_.earlier));
+    return {};
+  }
 
-outcome<planned_changes> revert_rename(const api_session& session, const resource_ref& of,
-                                       schema::Event::Reader event) {
-  auto changes = reversed(to_changes(event.getChanges()));
-  if (changes.empty()) return irreversible("The event records no old name");
-  if (!TRY(session.find(of))) return fail(fault::not_found, "It no longer exists under this name");
-  nlohmann::json body{{of.type == "cluster_member" ? "server_name" : "name", changes.front().after}};
-  if (!of.path.starts_with("/1.0/cluster/")) TRY(session.dry_run({"POST", of.url(), body}));
-  return planned_changes{{"rename", of, changes, body}};
-}
+  outcome<void> leave_out(const resource_ref& of, const error& why) {
+    if (why.code != fault::unsupported) return tl::unexpected{why};
+    if (!session_.force)
+      return fail(why.code, why.message + ". Force the revert to undo the rest of the apply", of.url());
+    notes_.push_back("Not reverted: " + why.message);
+    if (deleted_.contains(of.key())) deleted_[of.key()] = true;
+    return {};
+  }
 
-outcome<planned_changes> revert_power(const api_session& session, const resource_ref& of, const power_reverse& row) {
-  auto live = TRY(session.find(of));
-  if (!live) return fail(fault::not_found, "It no longer exists");
-  auto now = power_state_of(live->metadata);
-  if (now == row.to) return planned_changes{};
-  if (now != row.from && row.action != "stop") return fail(fault::precondition, "It is " + now + " now");
-  if (row.action == "stop" && live->metadata.value("ephemeral", false))
-    return irreversible("It is ephemeral, so a stop would delete it");
-  return planned_changes{{std::string{row.action}, of, {{{"state"}, now, row.to}}}};
-}
-
-outcome<planned_changes> revert_event(const api_session& session, const resource_ref& of, schema::Event::Reader event,
-                                      bool force) {
-  auto action = view(event.getAction());
-  TRY(check_same_subject(session, of, event));
-  for (const auto& row : power_reverses)
-    if (row.event == action) return revert_power(session, of, row);
-  if (action.ends_with("-updated")) return revert_update(session, of, event, force);
-  if (action.ends_with("-renamed")) return revert_rename(session, of, event);
-  if (action.ends_with("-created") && is_resource_type(of.type)) return revert_creation(session, of, event, force);
-  if (action.ends_with("-deleted") && !action.ends_with("-file-deleted"))
-    return revert_deletion(session, of, event, force);
-  return irreversible("An event of the type " + std::string{action} + " cannot be reverted");
-}
+  revert_session session_;
+  std::vector<std::string>& notes_;
+  std::set<std::string> created_;       // their keys
+  std::map<std::string, bool> deleted_; // and whether the revert leaves them alone
+};
 
 } // namespace
 
 outcome<change_set> plan_revert(const api_session& session, const std::string& event, bool force) {
   return TRY(find_event(session, event)).read([&](schema::Event::Reader found) -> outcome<change_set> {
-    if (found.getType() != schema::Event::Type::LIFECYCLE) return irreversible("Only lifecycle events can be reverted");
-    auto of = subject_of_event(found);
-    auto changes = revert_event(session, of, found, force);
-    if (!changes) return failure_of(of, changes.error());
+    if (found.getType() != schema::Event::Type::LIFECYCLE)
+      return fail(fault::unsupported, "Only lifecycle events can be reverted");
+    revert_session reverting{session, force};
+    std::vector<std::string> notes;
+    bool is_apply = found.getAction() == "document-applied";
+    auto changes = TRY(is_apply ? apply_reverter(reverting, notes).plan(found) : reverse_of_event(reverting, found));
+    std::set<std::string> changing;
+    for (const auto& one : changes)
+      if (one.action == "update") changing.insert(one.of.key());
     auto number = std::to_string(found.getSeq());
     change_set out{"apply.revert", "Reverting a change", "event/" + number,
                    lifecycle_event(session.head, "event", number, "event-reverted", "/1.0/events/history",
-                                   {{"action", text(found.getAction())}, {"url", of.url()}}),
-                   std::move(*changes)};
-    TRY(check_deletions(session, out));
+                                   {{"action", text(found.getAction())}, {"url", subject_of_event(found).url()}}),
+                   std::move(changes)};
+    out.notes = std::move(notes);
+    out.reverts_apply = is_apply;
+    TRY(check_deletions(session, out, changing));
     return out;
   });
+}
+
+outcome<change_set> plan_document_revert(const api_session& session, const std::string& name, bool force) {
+  TRY(check_plain_name("Document", name));
+  auto keys = keys_of(session.with.db.read(), table::history, history_prefix("document", session.head.project, name));
+  for (auto key = keys.rbegin(); key != keys.rend(); ++key) {
+    auto event = load<schema::Event>(session.with.db.read(), table::events, event_key(event_seq(*key)));
+    if (event && event->read([](auto e) { return e.getAction() == "document-applied"; }))
+      return plan_revert(session, std::to_string(event_seq(*key)), force);
+  }
+  return fail(fault::not_found, "The history has no apply of this document");
 }
 
 } // namespace troupe

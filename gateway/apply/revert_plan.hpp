@@ -8,4 +8,7 @@ namespace troupe {
 /// `force` is set, the plan is refused if a value has changed again since.
 outcome<change_set> plan_revert(const api_session& session, const std::string& event, bool force);
 
+/// The same for the last apply of that document that has changed something.
+outcome<change_set> plan_document_revert(const api_session& session, const std::string& name, bool force);
+
 } // namespace troupe

@@ -44,7 +44,7 @@ kj::Promise<void> plan_apply(const call_ptr& c) {
 
 kj::Promise<void> export_document_(const call_ptr& c) {
   auto params = c->params<bus::Bus::ExportDocumentParams>();
-  export_resources request{head_in_project(c, params.getProject()), params.getAllProjects()};
+  export_resources request{head_in_project(c, params.getProject()), params.getAllProjects(), params.getTargets()};
   return ask<std::string>(c->at, role::apply, request).then([c](std::string&& json) {
     c->results<bus::Bus::ExportDocumentResults>().setJson(json);
   });
@@ -56,6 +56,43 @@ kj::Promise<void> revert_event_(const call_ptr& c) {
 
 kj::Promise<void> plan_revert_(const call_ptr& c) {
   return reply_with_change_plan(c, event_of_call<bus::Bus::PlanRevertParams>(c));
+}
+
+kj::Promise<void> list_documents(const call_ptr& c) {
+  show_documents request{head_in_project(c, c->params<bus::Bus::DocumentsParams>().getProject())};
+  return ask<show_documents::reply_type>(c->at, role::apply, request).then([c](show_documents::reply_type&& found) {
+    reply(c, with_items<bus::Bus::DocumentsResults>(found));
+  });
+}
+
+kj::Promise<void> view_document(const call_ptr& c) {
+  auto params = c->params<bus::Bus::DocumentParams>();
+  show_documents request{head_in_project(c, params.getProject()), text(params.getName())};
+  return ask<show_documents::reply_type>(c->at, role::apply, request).then([c](show_documents::reply_type&& found) {
+    reply(c, found.front());
+  });
+}
+
+kj::Promise<void> release_document(const call_ptr& c) {
+  auto params = c->params<bus::Bus::ReleaseDocumentParams>();
+  change_source source{.head = head_in_project(c, params.getProject()),
+                       .name = text(params.getName()),
+                       .released = to_vector(params.getResources())};
+  return begin(c, std::nullopt, role::apply, begin_changes{source});
+}
+
+kj::Promise<void> revert_document(const call_ptr& c) {
+  auto params = c->params<bus::Bus::RevertDocumentParams>();
+  change_source source{
+      .head = head_in_project(c, params.getProject()), .force = params.getForce(), .name = text(params.getName())};
+  return begin(c, std::nullopt, role::apply, begin_changes{source});
+}
+
+kj::Promise<void> erase_history_value(const call_ptr& c) {
+  erase_value request{c->at.head, text(c->params<schema::HistoryErasePost>().getValue())};
+  return ask<erase_value::reply_type>(c->at, role::apply, request).then([c](erase_value::reply_type&& done) {
+    reply(c, done);
+  });
 }
 
 } // namespace troupe::on_bus

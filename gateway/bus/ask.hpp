@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/operations/operations.hpp"
+#include "actors/records/visibility.hpp"
 #include "gateway/bus/error.hpp"
 #include "gateway/bus/place.hpp"
 #include "messages/bus.capnp.h"
@@ -47,7 +48,10 @@ template <class Reply>
 kj::Promise<Reply> ask(const place& at, role whom, question<Reply> request) {
   auto [ticket, answer] = make_ticket<Reply>();
   ask_through<Reply>(
-      role::bus_door, at.with(), whom, [back = ticket](const outcome<Reply>& reply) { back->fill(reply); },
+      role::bus_door, at.with(), whom,
+      [back = ticket, head = at.head](const outcome<Reply>& reply) {
+        back->fill(reply ? reply : tl::unexpected{shown_error(head->who, reply.error())});
+      },
       std::move(request));
   return kj::mv(answer);
 }
@@ -66,6 +70,15 @@ auto on_blocking_thread(const place& at, Work work) {
 template <class Schema>
 void reply(const call_ptr& c, const message<Schema>& with) {
   with.read([&](auto reader) { c->context.setResults(reader); });
+}
+
+/// Results whose field `items` has these.
+template <class Results, class Schema>
+message<Results> with_items(const std::vector<message<Schema>>& all) {
+  return message<Results>::make([&](typename Results::Builder out) {
+    auto items = out.initItems(count(all));
+    for (unsigned i = 0; i < items.size(); ++i) all[i].read([&](auto one) { items.setWithCaveats(i, one); });
+  });
 }
 
 /// Answers with what `work` makes on a blocking thread: an outcome<message<RESULTS>>.

@@ -207,7 +207,13 @@ kj::Promise<void> list_history(const call_ptr& c) {
       c,
       [&db = c->with().db, kind = text(params.getKind()), project = c->at.head->project, name = text(params.getName()),
        before = params.getBefore(), head = c->at.head, limit]() -> outcome<message<results>> {
-        auto found = entity_history(db.read(), kind, project, name, before, limit);
+        auto found = entity_history(
+            db.read(), {.wanted = event_matcher::parse({})->for_reader(head->who),
+                        .entity = kind == "id" ? history_prefix(name) : history_prefix(kind, project, name),
+                        .before = before,
+                        .count_max = limit});
+        std::erase_if(found,
+                      [&](auto& one) { return one.read([&](auto e) { return view(e.getProject()) != project; }); });
         return message<results>::make([&](results::Builder out) {
           auto list = out.initEvents(static_cast<unsigned>(found.size()));
           for (unsigned i = 0; i < found.size(); ++i)

@@ -1,6 +1,7 @@
 #include "gateway/bus/forwarding.hpp"
 
 #include "gateway/bus/ask.hpp"
+#include "gateway/bus/binding.hpp"
 #include "gateway/bus/member_handlers.hpp"
 #include "gateway/bus/member_session.hpp"
 #include "gateway/cluster/cluster_door.hpp"
@@ -29,6 +30,8 @@ capnp::Capability::Client same_handle_at(const call_ptr& c, member_id whom) {
   reach.setProject(c->at.head->project);
   reach.setThrough(c->at.through);
   reach.setTarget(c->at.target);
+  write_binding(reach.initBinding(), *c->at.head);
+  reach.setSubject(c->at.head->demands.subject);
   reach.setApplied(replication::read_applied(c->with().db.read()));
   troupe::fill(reach.initNames(static_cast<unsigned>(c->at.names.size())), c->at.names);
   return reach.send().getHandle();
@@ -52,6 +55,11 @@ kj::Promise<void> call_at(const call_ptr& c, member_id whom) {
       [c](capnp::Response<capnp::DynamicStruct>&& got) { pass_fields(got, c->context.getResults()); }, kj::mv(failed));
 }
 
+kj::Promise<void> run_here(const method_facts& method, const call_ptr& c) {
+  check_binding(method, *c);
+  return method.run(c);
+}
+
 kj::Promise<void> run_where_it_belongs(const method_facts& method, const call_ptr& c, bool is_caught_up) {
   auto records = c->with().db.read();
   routed_request asked{
@@ -70,7 +78,7 @@ kj::Promise<void> run_where_it_belongs(const method_facts& method, const call_pt
       return run_where_it_belongs(method, c, true);
     });
   auto whom = value_of(destination_of(c->with(), records, asked));
-  return whom == own_member(records) ? method.run(c) : call_at(c, whom);
+  return whom == own_member(records) ? run_here(method, c) : call_at(c, whom);
 }
 
 // Such a handle would go with the member that gave it.
@@ -89,12 +97,10 @@ private:
                              [&](auto& one) { return one.getProto().getId() == asked.getType(); });
     if (type == interfaces().end())
       refuse(fault::unsupported, "That cluster member runs an older release, which does not support this call");
-    place where{of_,
-                std::make_shared<header>(header{of_->who, text(asked.getProject())}),
-                to_vector(asked.getNames()),
-                text(asked.getThrough()),
-                true,
-                text(asked.getTarget())};
+    auto head = std::make_shared<header>(header{of_->who, text(asked.getProject())});
+    add_binding(*head, asked.getBinding());
+    head->demands.subject = asked.getSubject();
+    place where{of_, head, to_vector(asked.getNames()), text(asked.getThrough()), true, text(asked.getTarget())};
     context.getResults().setHandle(make_handle(*type, where));
     return called_back([&](auto then) { cluster_door::of(where.with())->after_applying(asked.getApplied(), then); });
   }
@@ -120,7 +126,7 @@ private:
 kj::Promise<void> run_in_cluster(const method_facts& method, const call_ptr& c) {
   bool is_sent_here = std::exchange(c->at.is_sent_here, false); // the handles that it gives find their own way
   bool stays = is_sent_here || !method.same_as || is_same_everywhere(method) || c->with().cluster->now().self == 0;
-  return stays ? method.run(c) : run_where_it_belongs(method, c, false);
+  return stays ? run_here(method, c) : run_where_it_belongs(method, c, false);
 }
 
 capnp::Capability::Client member_root(const session_ptr& of) { return kj::heap<member_bus>(of); }

@@ -8,9 +8,10 @@ namespace {
 
 // Of all projects, or of the host: that of no single one.
 std::string project_for(const method_facts& method, const place& at) {
-  bool of_none = has_word("Bus.allInstances Bus.resources Bus.apply Bus.planApply Bus.exportDocument Bus.revert "
-                          "Bus.planRevert",
-                          method.name);
+  bool of_none =
+      has_word("Bus.allInstances Bus.resources Bus.apply Bus.planApply Bus.exportDocument Bus.revert "
+               "Bus.planRevert Bus.ids Bus.trash Bus.documents Bus.document Bus.releaseDocument Bus.revertDocument",
+               method.name);
   return of_none ? std::string{} : at.project();
 }
 

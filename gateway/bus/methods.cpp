@@ -3,6 +3,7 @@
 #include "actors/records/project_homes.hpp"
 
 #include "gateway/bus/ask.hpp"
+#include "gateway/bus/binding.hpp"
 #include "gateway/rest/shared_collection.hpp"
 
 #include <map>
@@ -37,6 +38,20 @@ kj::Promise<void> navigate_home(const call_ptr& c) {
 constexpr row rows[] = {
     {"Handle.restrict", "GET /1.0", restrict_handle},
     {"Handle.offers", "GET /1.0", offers_of_handle},
+    {"Handle.identify", "GET /1.0", identify_handle},
+    {"Handle.bind", "GET /1.0", bind_handle},
+    {"Bus.ids", "GET /1.0/ids", list_ids},
+    {"Bus.locate", "GET /1.0/ids/{id}", locate_resource},
+    {"Bus.trash", "GET /1.0/trash", list_trash},
+    {"Bus.trashEntry", "GET /1.0/trash/{id}", navigate},
+    {"TrashEntry.view", "GET /1.0/trash/{id}", view_trash_entry},
+    {"TrashEntry.restore", "POST /1.0/trash/{id}/restore", restore_trash_entry},
+    {"TrashEntry.delete", "DELETE /1.0/trash/{id}", delete_trash_entry},
+    {"Bus.documents", "GET /1.0/documents", list_documents},
+    {"Bus.document", "GET /1.0/documents/{name}", view_document},
+    {"Bus.releaseDocument", "POST /1.0/documents/{name}/release", release_document},
+    {"Bus.revertDocument", "POST /1.0/documents/{name}/revert", revert_document},
+    {"Bus.eraseFromHistory", "POST /1.0/events/history/erase", erase_history_value},
     {"Bus.server", "GET /1.0", view_server},
     {"Bus.updateServer", "PUT /1.0", update_server},
     {"Bus.resources", "GET /1.0/resources", view_resources},
@@ -147,6 +162,7 @@ constexpr row rows[] = {
     {"Operations.get", "GET /1.0/operations/{id}", navigate},
     {"Operation.view", "GET /1.0/operations/{id}", view_operation},
     {"Operation.wait", "GET /1.0/operations/{id}/wait", wait_operation, true},
+    {"Operation.plan", "GET /1.0", refuse_plan_of_run},
     {"Operation.cancel", "DELETE /1.0/operations/{id}", cancel_operation},
     {"Operation.attach", "POST /1.0/operations/{id}/attach", attach_to_operation},
     {"Operation.follow", "GET /1.0/events", follow_operation},

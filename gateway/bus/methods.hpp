@@ -50,6 +50,21 @@ kj::Promise<void> plan_apply(const call_ptr& c);
 kj::Promise<void> export_document_(const call_ptr& c);
 kj::Promise<void> revert_event_(const call_ptr& c);
 kj::Promise<void> plan_revert_(const call_ptr& c);
+kj::Promise<void> list_documents(const call_ptr& c);
+kj::Promise<void> view_document(const call_ptr& c);
+kj::Promise<void> release_document(const call_ptr& c);
+kj::Promise<void> revert_document(const call_ptr& c);
+kj::Promise<void> erase_history_value(const call_ptr& c);
+// binding.cpp
+kj::Promise<void> identify_handle(const call_ptr& c);
+kj::Promise<void> bind_handle(const call_ptr& c);
+kj::Promise<void> list_ids(const call_ptr& c);
+kj::Promise<void> locate_resource(const call_ptr& c);
+// trash.cpp
+kj::Promise<void> list_trash(const call_ptr& c);
+kj::Promise<void> view_trash_entry(const call_ptr& c);
+kj::Promise<void> restore_trash_entry(const call_ptr& c);
+kj::Promise<void> delete_trash_entry(const call_ptr& c);
 // dashboard.cpp
 kj::Promise<void> view_overview(const call_ptr& c);
 kj::Promise<void> list_backup_statuses(const call_ptr& c);

@@ -1,6 +1,8 @@
 #include "actors/operations/operation_record.hpp"
+#include "actors/operations/operation_view.hpp"
 #include "actors/operations/summed_progress.hpp"
 #include "actors/records/lifecycle_event.hpp"
+#include "gateway/bus/binding.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"
 #include "gateway/bus/visible_operation.hpp"
@@ -18,7 +20,7 @@ void hide_arguments(schema::Operation::Builder operation) {
 }
 
 void reply_record(const call_ptr& c, const operation_record& record) {
-  reply(c, record);
+  reply(c, shown_operation(c->at.head->who, record));
   hide_arguments(c->results<schema::Operation>());
 }
 
@@ -54,19 +56,20 @@ void check_success(const operation_record& ended) {
 }
 
 void reply_operation(const call_ptr& c, const operation_record& record, const std::optional<place>& thing) {
+  if (c->at.head->plan) return reply_forecast(c, record);
   auto id = id_of(record);
   auto results = c->context.getResults();
   for (auto field : results.getSchema().getFields()) {
     if (!field.getType().isInterface()) continue;
     auto type = field.getType().asInterface();
     if (short_name(type) == "Operation") {
-      auto where = c->at;
+      auto where = unbound(c->at);
       where.names = {id};
       results.set(field, make_handle(type, where));
     } else if (thing) {
       capnp::Capability::Client later{
           ask<operation_record>(c->at, role::operations, await_operation{id})
-              .then([type, where = *thing](operation_record&& ended) -> capnp::Capability::Client {
+              .then([type, where = unbound(*thing)](operation_record&& ended) -> capnp::Capability::Client {
                 check_success(ended);
                 return make_handle(type, where);
               })
@@ -108,7 +111,9 @@ kj::Promise<void> list_stored_operations(const call_ptr& c) {
         return message<results>::make([&](results::Builder out) {
           auto items = out.initItems(static_cast<unsigned>(found.rows.size()));
           for (unsigned i = 0; i < found.rows.size(); ++i) {
-            operation_record::from_bytes(found.rows[i].second).read([&](auto op) { items.setWithCaveats(i, op); });
+            shown_operation(head->who, operation_record::from_bytes(found.rows[i].second)).read([&](auto op) {
+              items.setWithCaveats(i, op);
+            });
             hide_arguments(items[i]);
           }
           out.setNext(found.next);

@@ -10,6 +10,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/trash_records.hpp"
 #include "gateway/cluster/cluster_door.hpp"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
@@ -178,6 +179,11 @@ outcome<member_id> to_applier(const routing& it) {
   return is_known && !it.reads() ? it.if_online(it.with.cluster->now().leader) : this_member;
 }
 
+outcome<member_id> to_trash_owner(const routing& it) {
+  auto entry = it.reads() ? std::nullopt : find_in_trash(it.records, it.request.names[0]);
+  return entry ? member_at(entry->read([](auto e) { return text(e.getLocation()); })) : this_member;
+}
+
 outcome<member_id> to_replica_holder(const routing& it) {
   auto job = find_job(it.records, "replication_job", it.request.names[0]);
   return job && !it.reads() ? members_of_job(it.records, *job).front() : this_member;
@@ -203,6 +209,8 @@ constexpr destination_row destination_rows[] = {
     {"/1.0/cloud/inventory", to_target},
     {"/1.0/cluster/rebalance", to_rebalancer},
     {"/1.0/apply", to_applier},
+    {"/1.0/documents", to_applier},
+    {"/1.0/trash/{id}", to_trash_owner},
     {"/1.0/usage", to_target},
     {"/1.0/resources", to_target},
     {"/1.0/metrics", to_target},

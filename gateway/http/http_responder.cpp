@@ -66,7 +66,10 @@ void responder::add_header(std::string name, std::string value) const {
 }
 
 void responder::before_sending(std::function<void(http_response&)> complete) const {
-  state_->complete = std::move(complete);
+  state_->complete = [first = std::move(state_->complete), second = std::move(complete)](http_response& response) {
+    if (first) first(response);
+    second(response);
+  };
 }
 
 bool responder::gone() const { return state_->gone; }

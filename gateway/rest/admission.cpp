@@ -1,5 +1,7 @@
 #include "gateway/rest/admission.hpp"
 
+#include "gateway/http/id_headers.hpp"
+#include "gateway/rest/ids.hpp"
 #include "runtime/base/sha256.hpp"
 
 namespace troupe {
@@ -16,6 +18,8 @@ std::string digest_of(const http_request& http) {
   for (auto name : {"If-Match", "X-LXD-filename", "X-LXD-public", "X-LXD-properties", "X-LXD-fingerprint", "X-LXD-name",
                     "X-LXD-pool", "X-LXD-devices", "X-LXD-type"})
     add(http.header(name));
+  for (auto name : {if_id_header, if_version_header, if_plan_header}) // stored digests must stay valid
+    if (!http.header(name).empty()) add(http.header(name));
   add(http.body);
   if (http.spool) static_cast<void>(sum.add_file(http.spool.get(), "the body")); // its handler reports a read error
   return sum.hex();
@@ -35,6 +39,8 @@ void complete(rest_request& request) {
 
 void admit(rest_request request, const route& row, std::function<void(const rest_request&)> then) {
   bool keyed = !request.http->header(key_header).empty(), plan = is_true(request.http->parameter("plan"));
+  if (auto good = read_binding(request, row); !good) return reply_error(request, good.error());
+  if (row.method == "GET") add_id_headers(request);
   if (row.method == "GET" || row.method == "HEAD") return then(request);
   if (auto given = request.http->parameter("plan"); !plan && !given.empty() && given != "false" && given != "0")
     return reply_error(request,

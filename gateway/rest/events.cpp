@@ -9,6 +9,8 @@
 #include "gateway/views/json_lists.hpp"
 #include "messages/json_text.hpp"
 #include "messages/time.hpp"
+#include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 #include "runtime/keyed_work.hpp"
 
 #include <algorithm>
@@ -152,7 +154,12 @@ outcome<history_query> history_query_of(const rest_request& from) {
   if (!entity) return tl::unexpected{entity.error()};
   auto wanted = (of_one ? filter_within(from, {}) : filter_of(from, false)).and_then(event_matcher::parse);
   if (!wanted) return tl::unexpected{wanted.error()};
-  history_query out{std::move(*wanted), std::move(*entity)};
+  history_query out{wanted->for_reader(from.head->who), std::move(*entity)};
+  if (from.http->query.contains("id")) {
+    if (of_one || !is_uuid(parameter(from, "id")))
+      return fail(fault::invalid, R"("id" must be a UUID, and excludes "entity")");
+    out.entity = history_prefix(lower(parameter(from, "id")));
+  }
   if (auto good = read_page(from, out); !good) return tl::unexpected{good.error()};
   return out;
 }
@@ -251,6 +258,8 @@ void get_event_subscription(const rest_request& from) {
 }
 
 void delete_event_subscription(const rest_request& from) {
+  if (from.head->plan || from.head->demands.any())
+    return reply_error(from, {fault::unsupported, "This request cannot be planned"});
   ask<void>(
       from, role::events,
       [from](const outcome<void>& done) {

@@ -26,6 +26,9 @@ constexpr need need_rows[] = {
     {"/1.0/usage", "server", "can_view_resources", "", "", ""},
     {"/1.0/backup-status", "project", "*", "", "", ""},
     {"/1.0/apply", "project", "*", "*", "", ""}, // each of its requests is authorized by itself, as is a revert's
+    {"/1.0/documents", "project", "*", "*", "", ""},
+    {"/1.0/ids", "project", "*", "", "", ""},
+    {"/1.0/trash", "project", "*", "*", "", "*"},
     {"/1.0/actors", "server", "admin", "", "", ""},
     {"/1.0/figures", "server", "*", "", "", ""},
     {"/1.0/metadata", "server", "*", "", "", ""},
@@ -49,6 +52,7 @@ constexpr need need_rows[] = {
     {"/1.0/auth/identities", "server", "*", "can_create_identities", "", ""},
     {"/1.0/auth/permissions", "server", "can_view_permissions", "", "", ""},
     {"/1.0/events/subscriptions", "server", "", "", "", ""},
+    {"/1.0/events/history/erase", "server", "", "admin", "", ""},
     {"/1.0/events", "project", "*", "*", "", ""},
     {"/1.0/operations/{id}/attach", "project", "", "*", "", ""},
     {"/1.0/operations", "project", "*", "", "", "*"},

@@ -33,7 +33,7 @@ public:
       if (!may_view(from_.head->who, op)) return;
       auto& list = by_status_[lower(status_of(op.getState()).word)];
       if (from_.recursion() == 2)
-        list.next() += detailed_operation_json(record, records_);
+        list.next() += detailed_operation_json(shown_operation(from_.head->who, record), records_);
       else if (from_.recursion() == 1)
         list.next() += operation_json(record);
       else
@@ -120,7 +120,8 @@ outcome<std::string> list_operations(const rest_request& from) {
 }
 
 std::string shown(const rest_request& from, const operation_record& record) {
-  return from.recursion() > 0 ? detailed_operation_json(record, from.with().db.read()) : operation_json(record);
+  return from.recursion() > 0 ? detailed_operation_json(shown_operation(from.head->who, record), from.with().db.read())
+                              : operation_json(record);
 }
 
 // Whoever may see everything need not be asked about. For the others, what they may not see is not there.

@@ -4,6 +4,7 @@
 #include "actors/operations/operation_view.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/members.hpp"
+#include "actors/records/visibility.hpp"
 #include "gateway/rest/access_entitlements.hpp"
 #include "gateway/trust/refusals.hpp"
 #include "messages/json_text.hpp"
@@ -54,7 +55,7 @@ void reply_error(const rest_request& to, const error& why) {
   auto& method = to.http->method;
   log_refusal({method + " " + to.http->path, method == "GET" || method == "HEAD", to.project, to.head->who, why.message,
                to_http(why.code) == 500});
-  to.answer.send(error_response(why));
+  to.answer.send(error_response(shown_error(to.head->who, why)));
 }
 
 void reply_sync(const rest_request& to, std::string_view metadata, const std::string& etag) {
@@ -87,7 +88,8 @@ void reply_operation(const rest_request& to, const operation_record& record, con
 }
 
 void reply_plan(const rest_request& to, const outcome<operation_record>& forecast) {
-  auto plan = to_json(forecast ? plan_of(*forecast) : plan_of(forecast.error()));
+  auto plan = to_json(forecast ? plan_of(shown_operation(to.head->who, *forecast))
+                               : plan_of(shown_error(to.head->who, forecast.error())));
   if (auto member = own_name(to.with().db.read(), {}); forecast && !member.empty()) {
     plan.pop_back();
     write_json_name(plan, "location");

@@ -4,11 +4,13 @@
 #include "gateway/rest/bearer_identities.hpp"
 #include "gateway/rest/cluster/routes.hpp"
 #include "gateway/rest/dashboard.hpp"
+#include "gateway/rest/ids.hpp"
 #include "gateway/rest/jobs.hpp"
 #include "gateway/rest/needs.hpp"
 #include "gateway/rest/overviews.hpp"
 #include "gateway/rest/page_routes.hpp"
 #include "gateway/rest/resources.hpp"
+#include "gateway/rest/trash.hpp"
 #include "gateway/rest/volume_snapshots.hpp"
 
 #include <algorithm>
@@ -32,6 +34,16 @@ constexpr route own_routes[] = {
     {"GET", "/1.0/backup-status", access::project, get_backup_status},
     {"POST", "/1.0/apply", access::project, post_apply},
     {"GET", "/1.0/apply/export", access::project, get_apply_export},
+    {"GET", "/1.0/documents", access::project, get_documents},
+    {"GET", "/1.0/documents/{name}", access::project, get_document},
+    {"POST", "/1.0/documents/{name}/release", access::project, post_document_release},
+    {"POST", "/1.0/documents/{name}/revert", access::project, post_document_revert},
+    {"GET", "/1.0/ids", access::project, get_ids},
+    {"GET", "/1.0/ids/{id}", access::trusted, get_id},
+    {"GET", "/1.0/trash", access::project, get_trash},
+    {"GET", "/1.0/trash/{id}", access::trusted, get_trash_entry},
+    {"DELETE", "/1.0/trash/{id}", access::trusted, delete_trash_entry},
+    {"POST", "/1.0/trash/{id}/restore", access::trusted, post_trash_restore},
     {"GET", "/1.0/actors", access::admin, get_actors},
     {"GET", "/1.0/actors/trace", access::admin, trace_websocket},
     {"GET", "/1.0/figures", access::trusted, figures_websocket},
@@ -59,6 +71,7 @@ constexpr route own_routes[] = {
     {"GET", "/1.0/events", access::project, events_websocket},
     {"GET", "/1.0/events/history", access::project, get_event_history},
     {"POST", "/1.0/events/history/{event}/revert", access::project, post_revert},
+    {"POST", "/1.0/events/history/erase", access::admin, post_history_erase, false, starts::other},
     {"GET", "/1.0/events/subscriptions", access::admin, get_event_subscriptions},
     {"GET", "/1.0/events/subscriptions/{name}", access::admin, get_event_subscription},
     {"DELETE", "/1.0/events/subscriptions/{name}", access::admin, delete_event_subscription},
@@ -323,6 +336,7 @@ outcome<void> judge_access(const principal& who, std::string_view project, const
   if (row.who == access::metrics && who.level == trust::metrics) return {};
   if (who.level == trust::granted) return judge_need(who, project, row, names, records);
   if (!known || row.who == access::admin) return fail(fault::forbidden, "not authorized");
+  if (row.pattern.starts_with("/1.0/operations/{id}")) return {}; // the project of the operation counts
   bool of_one = !project.empty(); // else a list of all, which shows of each what he may see
   if (row.who == access::project && of_one && !who.may_see(project)) return fail(fault::not_found, "Project not found");
   return {};

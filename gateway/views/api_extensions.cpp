@@ -407,6 +407,9 @@ constexpr std::string_view extension_names[] = {
     "troupe_browser_login",    // ours: see docs/how-to/authentication.md
     "troupe_apply",            // ours: see docs/how-to/apply.md
     "troupe_revert",           // ours: see docs/how-to/undo.md
+    "troupe_ids",              // ours: see docs/reference/ids.md
+    "troupe_trash",            // ours: see docs/how-to/trash.md
+    "troupe_documents",        // ours: see docs/how-to/apply.md
     "troupe_overview",         // ours: see docs/reference/metrics.md
     "troupe_usage_history",    // ours: see docs/reference/metrics.md
     "troupe_token_expiry",     // ours: see docs/how-to/authentication.md

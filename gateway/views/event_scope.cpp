@@ -1,7 +1,6 @@
 #include "gateway/views/event_scope.hpp"
 
 #include "messages/config_key.hpp"
-#include "messages/percent.hpp"
 #include "messages/rights.hpp"
 
 #include <algorithm>
@@ -35,14 +34,6 @@ std::vector<std::string> all_subjects_of(const principal& who, const snapshot& r
   return out;
 }
 
-entity guard_of_path(std::string_view project, std::string_view path) {
-  for (; path.size() > std::string_view{"/1.0"}.size(); path = path.substr(0, path.rfind('/')))
-    if (auto found =
-            entity_of("", shown_url(path) + "?project=" + percent_encoded(project.empty() ? "default" : project)))
-      return *found;
-  return the_server();
-}
-
 std::string_view path_of_source(schema::Event::Reader event) {
   auto source = view(event.getSource());
   return source.substr(0, source.find("?project="));
@@ -50,14 +41,10 @@ std::string_view path_of_source(schema::Event::Reader event) {
 
 bool may_see_changes(const principal& who, schema::Event::Reader event) {
   if (who.level == trust::full) return true;
-  auto guard = guard_of_path(view(event.getProject()), path_of_source(event));
-  // It may change the networks of its projects, but not those of the host.
-  if (who.level == trust::restricted && guard.type == "network")
-    return guard.project != "default" && who.may_see(guard.project);
-  // Viewers do not see the config of these.
-  if (has_word("server storage_pool network", guard.type))
-    return who.level == trust::granted && who.may(guard.type == "server" ? "admin" : "can_edit", guard);
-  return who.may("can_view", guard);
+  auto project = view(event.getProject()), path = path_of_source(event);
+  // Viewers do not see all the config of these.
+  bool is_for_editors = has_word("server storage_pool network", guard_of_path(project, path).type);
+  return visibility_of(who, project, path) >= (is_for_editors ? visibility::whole : visibility::without_secrets);
 }
 
 message<schema::Event> as_seen_by(const principal& who, const message<schema::Event>& event) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/records/records.hpp"
+#include "actors/records/visibility.hpp"
 #include "messages/envelope.hpp"
 #include "messages/error.hpp"
 #include "messages/rights.hpp"
@@ -23,9 +24,6 @@ outcome<void> judge_event_scope(const principal& who, bool durable, const std::v
 /// May he follow what happens there? Empty: what belongs to no project, but to the server.
 bool may_follow(const principal& who, std::string_view project);
 
-/// The resource on which the permissions for a URL are checked: itself, or the nearest one that contains it. `path` is
-/// not percent-encoded.
-entity guard_of_path(std::string_view project, std::string_view path);
 /// The event's source without its query.
 std::string_view path_of_source(schema::Event::Reader event);
 /// Whether the client could read the values in the event's changes from the resource itself.

@@ -6,9 +6,11 @@
 #include "actors/records/members.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/resources/secrets.hpp"
 #include "gateway/views/link_addresses.hpp"
 #include "gateway/views/ovn_view.hpp"
 #include "gateway/views/sys_files.hpp"
+#include "messages/message_copy.hpp"
 #include "messages/rights.hpp"
 #include "net/links.hpp"
 #include "net/network_service.hpp"
@@ -118,11 +120,14 @@ leases_of(const services& with, const message<schema::NetworkSpec>& network, con
 
 message<schema::NetworkSpec> shown_network(const principal& who, const std::string& project,
                                            const message<schema::NetworkSpec>& network) {
-  auto [name, type] = network.read([](auto spec) { return std::pair{text(spec.getName()), text(spec.getType())}; });
-  auto* driver = find_network_driver(type);
-  bool edits =
-      who.level == trust::full || (who.level == trust::granted && who.may("can_edit", {"network", project, name}));
-  return edits || !driver ? network : with_config(network, without_secrets(driver->keys().known, config_in(network)));
+  auto out = network;
+  network.read([&](schema::NetworkSpec::Reader spec) {
+    read_as_seen_by(who, {"network", project, "/1.0/networks/" + text(spec.getName())}, spec,
+                    [&](capnp::DynamicStruct::Reader shown) {
+                      out = copy_of<schema::NetworkSpec>(shown.as<schema::NetworkSpec>());
+                    });
+  });
+  return out;
 }
 
 bool shows_network(const snapshot& records, std::string_view project, std::string_view name) {

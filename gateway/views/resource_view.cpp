@@ -1,11 +1,11 @@
 #include "gateway/views/resource_view.hpp"
 
 #include "actors/records/names.hpp"
+#include "actors/resources/secrets.hpp"
 #include "actors/store/references.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "messages/json_plan.hpp"
 #include "messages/json_text.hpp"
-#include "net/network_keys.hpp"
 #include "runtime/base/text.hpp"
 
 #include <nlohmann/json.hpp>
@@ -27,22 +27,10 @@ nlohmann::json fields_json(capnp::StructSchema schema) {
   return out;
 }
 
-// Only a client that may change the resource sees its secrets.
 template <class Use>
 void read_shown_spec(const principal& who, const resource_id& id, std::string_view record, const Use& use) {
-  auto& hooks = hooks_of(*id.kind);
-  bool has_secret_keys = std::ranges::any_of(hooks.keys, &config_key::secret);
-  read_spec(*id.kind, record, [&](capnp::DynamicStruct::Reader spec) {
-    if ((!has_secret_keys && !hooks.secret_field) || who.may("can_edit", id.guard_in(id.project))) return use(spec);
-    capnp::MallocMessageBuilder copy;
-    copy.setRoot(spec);
-    auto shown = copy.getRoot<capnp::DynamicStruct>(spec.getSchema());
-    if (hooks.secret_field) shown.clear(hooks.secret_field);
-    if (has_secret_keys) {
-      auto config = without_secrets(hooks.keys, to_map(spec.get("config").as<capnp::List<schema::KeyValue>>()));
-      fill(shown.init("config", count(config)).as<capnp::List<schema::KeyValue>>(), config);
-    }
-    use(shown.asReader());
+  read_spec(*id.kind, record, [&](auto spec) {
+    read_as_seen_by(who, {std::string{id.kind->type}, id.project, id.url()}, spec, use);
   });
 }
 

@@ -2,6 +2,7 @@
 
 #include "actors/config/oidc_settings.hpp"
 #include "actors/records/members.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "backends/instance/vm_accelerators.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "gateway/trust/tls_listeners.hpp"
@@ -63,6 +64,8 @@ config_map kernel_features() {
 
 void fill_environment(schema::Server::Environment::Builder env, const services& with, const announcement& announced) {
   env.setVmAccelerator(std::string{host_accelerator(with)});
+  env.setServerId(server_id(with.db));
+  env.setEventLogId(event_log_id(with.db));
   env.setFipsMode(EVP_default_properties_is_fips_enabled(nullptr) == 1);
   utsname host{};
   uname(&host);

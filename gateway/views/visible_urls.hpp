@@ -1,6 +1,6 @@
 #pragma once
 
-#include "messages/rights.hpp"
+#include "actors/records/visibility.hpp"
 
 #include <string>
 #include <string_view>
@@ -10,13 +10,7 @@ namespace troupe {
 
 /// URLs of things, without those that the caller may not see.
 inline std::vector<std::string> visible_urls(const principal& who, std::vector<std::string> urls) {
-  constexpr std::string_view mark = "?project=";
-  if (who.level == trust::full) return urls;
-  std::erase_if(urls, [&](const std::string& url) {
-    if (auto thing = entity_of({}, url)) return !who.may("can_view", *thing);
-    auto at = url.find(mark); // of what rights are given on as a whole only, like a snapshot
-    return !who.may_see(at == url.npos ? std::string_view{"default"} : std::string_view{url}.substr(at + mark.size()));
-  });
+  if (who.level != trust::full) std::erase_if(urls, [&](const std::string& url) { return !may_see_url(who, url); });
   return urls;
 }
 

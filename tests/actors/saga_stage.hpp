@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/settle_store.hpp"
 #include "actors/messaging/warning_update.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/operations.hpp"
@@ -142,6 +143,12 @@ struct stage {
           else
             pass_on(self, what, answer);
           return answer;
+        },
+        [this, self](const validate_change& what) -> reply_promise<void> {
+          reply_promise<void> promise = promise_of(self);
+          troupe::ask<void>(self, real_store, what,
+                            [promise](const outcome<void>& valid) { troupe::answer(promise, valid); });
+          return promise;
         },
         [this, self](const warning_update& update) { send(self, real_store, update); },
         [](const resume& next) { next.run(); },

@@ -22,9 +22,11 @@
 #include "messages/overview.capnp.h"
 #include "messages/placement.capnp.h"
 #include "messages/profile.capnp.h"
+#include "messages/resource_id.capnp.h"
 #include "messages/server.capnp.h"
 #include "messages/sink.capnp.h"
 #include "messages/storage.capnp.h"
+#include "messages/trash.capnp.h"
 #include "messages/volume_snapshot.capnp.h"
 #include "messages/warning.capnp.h"
 
@@ -68,7 +70,8 @@ inline std::vector<capnp::StructSchema> named_structs() {
       s::VolumeSnapshotSpec, s::VolumeSnapshotsPost, s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning,
       s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan, s::CloudInventory, s::ApplyPost, s::RevertPost,
       s::ChangePlan, s::Overview, s::BackupStatus, s::UsageHistory, s::IdentitiesBearerPost, s::IdentityBearerTokenPost,
-      s::IdentityBearerToken>();
+      s::IdentityBearerToken, s::Document, s::DocumentReleasePost, s::ResourceId, s::TrashEntry, s::TrashRestorePost,
+      s::HistoryErasePost, s::HistoryErasure>();
 }
 
 /// An object that a handler composes. `parts`: the structs whose fields it has, and further fields as NAME:TYPE.
@@ -94,7 +97,8 @@ inline const std::vector<shape> shapes = {
     {"Identity", "Identity access_entitlements:[string]"},
     {"CurrentIdentity", "Identity effective_groups:[string] effective_permissions:[Permission] fine_grained:bool"},
     {"PermissionInfo", "Permission groups:[string]"},
-    {"Event", "type:string timestamp:time metadata:object location:string project:string cursor:string subject:string"},
+    {"Event", "type:string timestamp:time metadata:object location:string project:string cursor:string subject:string "
+              "resource_id:string resource_version:integer parent_id:string"},
     {"Subscription", "name:string filter:SubscriptionFilter acknowledged:string created_at:time acknowledged_at:time "
                      "owner:string connected:bool lag:integer"},
     {"SubscriptionFilter", "subjects:[string] types:[string] level:string operation:string principal:string"},

@@ -1,6 +1,8 @@
 // docs/reference/openapi.json is generated from the route table and the schemas. TROUPE_WRITE_DOCS=1 writes it.
 
+#include "actors/records/resource_tables.hpp"
 #include "actors/resources/hooks.hpp"
+#include "gateway/rest/ids.hpp"
 #include "gateway/rest/needs.hpp"
 #include "messages/resource_kinds.hpp"
 #include "runtime/base/text.hpp"
@@ -108,12 +110,19 @@ json responses_of(const route& row, const entry& about, schema_set& schemas) {
   return out;
 }
 
+bool names_resource(const route& row) {
+  return std::ranges::any_of(
+      resource_tables(), [&](auto& one) { return row.pattern.starts_with(one.url.substr(0, one.url.find('{') + 1)); });
+}
+
 json parameters_of(const route& row, const entry& about) {
   auto words = words_of(about.parameters);
   std::set<std::string> keys{words.begin(), words.end()};
   if (row.who == access::project) keys.insert("project");
   if (about.replies.starts_with("list:")) keys.insert("recursion");
-  if (can_be_planned(row)) keys.insert("plan");
+  if (can_be_planned(row)) keys.insert({"plan", "X-Troupe-If-Plan"});
+  if (can_use_trash(row)) keys.insert("trash");
+  if (row.method != "GET" && names_resource(row)) keys.insert({"X-Troupe-If-ID", "X-Troupe-If-Version"});
   if (takes_key(row)) keys.insert("Idempotency-Key");
   auto out = json::array();
   for (auto& key : keys) {

@@ -229,7 +229,9 @@ TEST_CASE("Operations and the server have LXD's fields") {
                                             "storage",
                                             "storage_version",
                                             "storage_supported_drivers",
-                                            "fips_mode"},
+                                            "fips_mode",
+                                            "server_id",
+                                            "event_log_id"},
                                            {"vm_accelerator"}); // Troupe's own
   check_names<schema::Server::StorageDriver>({"Name", "Version", "Remote"});
 }

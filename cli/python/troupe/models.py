@@ -107,6 +107,12 @@ ChangeInstanceState = TypedDict("ChangeInstanceState", {
     "stateful": bool,
     "timeout": int,
 }, total=False)
+ChangePlanDifference = TypedDict("ChangePlanDifference", {
+    "actual": str,
+    "declared": str,
+    "field": str,
+    "url": str,
+}, total=False)
 ChangePlanResource = TypedDict("ChangePlanResource", {
     "action": str,
     "changes": "list[FieldChange]",
@@ -191,6 +197,8 @@ CloudMember = TypedDict("CloudMember", {
     "versions": dict[str, str],
 }, total=False)
 CloudPlan = TypedDict("CloudPlan", {
+    "consequences": "list[Consequence]",
+    "digest": str,
     "joins": "list[CloudPlanJoin]",
     "notes": list[str],
     "problems": list[str],
@@ -333,6 +341,16 @@ ConfigurationMetadata = TypedDict("ConfigurationMetadata", {
     "configs": dict[str, dict[str, Any]],
     "entities": dict[str, dict[str, Any]],
 }, total=False)
+Consequence = TypedDict("Consequence", {
+    "action": str,
+    "id": str,
+    "loses_data": bool,
+    "name": str,
+    "project": str,
+    "to_trash": bool,
+    "type": str,
+    "url": str,
+}, total=False)
 CreateInstance = TypedDict("CreateInstance", {
     "architecture": str,
     "config": dict[str, str],
@@ -367,6 +385,25 @@ DeadLetter = TypedDict("DeadLetter", {
     "subject": str,
     "time": str,
 }, total=False)
+Document = TypedDict("Document", {
+    "applied_at": str,
+    "applied_by": str,
+    "name": str,
+    "owner": str,
+    "project": str,
+    "resources": "list[DocumentResource]",
+}, total=False)
+DocumentReleasePost = TypedDict("DocumentReleasePost", {
+    "resources": list[str],
+}, total=False)
+DocumentResource = TypedDict("DocumentResource", {
+    "drift": "list[FieldChange]",
+    "id": str,
+    "project": str,
+    "status": str,
+    "type": str,
+    "url": str,
+}, total=False)
 Empty = TypedDict("Empty", {
 }, total=False)
 Envelope = TypedDict("Envelope", {
@@ -381,7 +418,10 @@ Event = TypedDict("Event", {
     "cursor": str,
     "location": str,
     "metadata": dict[str, Any],
+    "parent_id": str,
     "project": str,
+    "resource_id": str,
+    "resource_version": int,
     "subject": str,
     "timestamp": str,
     "type": str,
@@ -414,6 +454,12 @@ GroupResource = TypedDict("GroupResource", {
     "name": str,
     "permissions": "list[Permission]",
     "used_by": list[str] | None,
+}, total=False)
+HistoryErasePost = TypedDict("HistoryErasePost", {
+    "value": str,
+}, total=False)
+HistoryErasure = TypedDict("HistoryErasure", {
+    "records": int,
 }, total=False)
 HostResources = TypedDict("HostResources", {
     "cpu": dict[str, Any],
@@ -1032,13 +1078,17 @@ OperationFailure = TypedDict("OperationFailure", {
 OperationPlan = TypedDict("OperationPlan", {
     "adopted": list[str],
     "at_restart": list[str],
+    "consequences": "list[Consequence]",
     "deletions_digest": str,
     "description": str,
+    "differences": "list[ChangePlanDifference]",
+    "digest": str,
     "entity": str,
     "kind": str,
     "location": str,
     "may_cancel": bool,
     "needs_restart": bool,
+    "notes": list[str],
     "possible": bool,
     "released": list[str],
     "resources": "list[ChangePlanResource]",
@@ -1290,6 +1340,14 @@ ReplicationJobResource = TypedDict("ReplicationJobResource", {
     "state": "list[JobState]",
     "used_by": list[str] | None,
 }, total=False)
+ResourceId = TypedDict("ResourceId", {
+    "id": str,
+    "name": str,
+    "project": str,
+    "type": str,
+    "url": str,
+    "version": int,
+}, total=False)
 ResourceKind = TypedDict("ResourceKind", {
     "administrators_only": bool,
     "columns": list[str],
@@ -1336,6 +1394,7 @@ ServerEnvironment = TypedDict("ServerEnvironment", {
     "certificate_fingerprint": str,
     "driver": str,
     "driver_version": str,
+    "event_log_id": str,
     "fips_mode": bool,
     "firewall": str,
     "kernel": str,
@@ -1349,6 +1408,7 @@ ServerEnvironment = TypedDict("ServerEnvironment", {
     "server": str,
     "server_clustered": bool,
     "server_event_mode": str,
+    "server_id": str,
     "server_name": str,
     "server_pid": int,
     "server_version": str,
@@ -1528,6 +1588,28 @@ SubscriptionFilter = TypedDict("SubscriptionFilter", {
     "principal": str,
     "subjects": list[str],
     "types": list[str],
+}, total=False)
+TrashEntry = TypedDict("TrashEntry", {
+    "backups": list[str],
+    "created_at": str,
+    "expires_at": str,
+    "id": str,
+    "location": str,
+    "name": str,
+    "pool": str,
+    "project": str,
+    "reason": Literal['deleted', 'overwritten'],
+    "requestor": str,
+    "resource_id": str,
+    "size": int,
+    "snapshots": list[str],
+    "type": str,
+}, total=False)
+TrashRestorePost = TypedDict("TrashRestorePost", {
+    "devices": dict[str, dict[str, str]],
+    "name": str,
+    "profiles": list[str] | None,
+    "project": str,
 }, total=False)
 UefiVariables = TypedDict("UefiVariables", {
     "variables": "dict[str, UefiVariablesVariable]",

@@ -1,7 +1,9 @@
 #include "gateway/rest/cluster/forwarding.hpp"
 
+#include "actors/records/versioned_ids.hpp"
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/cluster/destination.hpp"
+#include "gateway/rest/ids.hpp"
 #include "gateway/streams/live_streams.hpp"
 
 namespace troupe {
@@ -59,6 +61,12 @@ void find_member_for(const rest_request& one, const route& row, const serve_here
   if (!to)
     return head.plan && row.change == starts::operation ? reply_plan(one, tl::unexpected{to.error()})
                                                         : reply_error(one, to.error());
+  if (*to != own_member(records) && has_binding(*one.http)) {
+    auto format = find_member(records, *to)->record.read([](auto m) { return m.getFormat(); });
+    if (format < ids_format)
+      return reply_error(one, {fault::unsupported,
+                               "The cluster member for this request needs a newer release to check its conditions"});
+  }
   if (*to != own_member(records)) return pass_on_request(one, *to);
   if (row.method != "GET" && row.who != access::open && !row.upload && row.pattern.starts_with("/1.0"))
     bound_waiting(one);

@@ -13,7 +13,7 @@ cluster_management::done reply_about(const rest_request& from, const std::string
 
 /// True: it has been answered.
 bool refuse_planning(const rest_request& from) {
-  if (!from.head->plan && from.head->request_id.empty()) return false;
+  if (!from.head->plan && !from.head->demands.any() && from.head->request_id.empty()) return false;
   reply_error(from, {fault::unsupported,
                      "A request for a pending pool or network supports neither plans nor an Idempotency-Key"});
   return true;

@@ -1,0 +1,173 @@
+#include "actors/instances/instance_trash.hpp"
+
+#include "actors/config/instance_nics.hpp"
+#include "actors/instances/instance_copy.hpp"
+#include "actors/instances/instance_relocation.hpp"
+#include "actors/projects/instance_admission.hpp"
+#include "actors/records/member_parts.hpp"
+#include "actors/records/names.hpp"
+#include "actors/records/network_records.hpp"
+#include "messages/try.hpp"
+#include "persist/log_record.hpp"
+
+namespace troupe {
+namespace {
+
+using entry_reader = schema::TrashEntry::Reader;
+using post_reader = schema::TrashRestorePost::Reader;
+
+// Its profiles may have changed or gone, but its root disk stays in its pool.
+instance_draft draft_from_trash(const snapshot& records, const std::string& project, entry_reader entry,
+                                post_reader post) {
+  auto out = spec_record::from_bytes(to_string(entry.getRecords()[0].getValue())).read([&](auto was) {
+    auto devices = to_map(post.getDevices());
+    devices.merge(to_map(was.getDevices()));
+    return instance_draft{project,
+                          text(post.getName()),
+                          was.getType(),
+                          to_vector(post.hasProfiles() ? post.getProfiles() : was.getProfiles()),
+                          to_map(was.getConfig()),
+                          devices};
+  });
+  auto effective = expand(records, project, out.profiles, {}, out.devices).devices;
+  out.devices = with_root_in(effective, std::move(out.devices), text(entry.getPool()));
+  if (root_disk(effective) == nullptr) {
+    auto& root = out.devices["root"] = {{"type", "disk"}, {"path", "/"}, {"pool", text(entry.getPool())}};
+    if (entry.getQuota() > 0) root["size"] = std::to_string(entry.getQuota());
+  }
+  out.snapshots = entry.getSnapshots().size() > 0;
+  out.backups = entry.getBackups().size() > 0;
+  out.carried_over = true;
+  return out;
+}
+
+outcome<admitted_instance> admit_from_trash(const snapshot& records, const header& head, entry_reader entry,
+                                            post_reader post) {
+  auto name = text(post.getName());
+  TRY(check_instance_name(name));
+  if (records.get(table::instances, in_project(head.project, name)))
+    return fail(fault::already_exists, "Instance \"" + name + "\" already exists; restore it under another name");
+  return admit(records, head.who, draft_from_trash(records, head.project, entry, post));
+}
+
+outcome<spec_record> undeleted_record(const services& with, const admitted_instance& it, const write& was,
+                                      bool is_renamed, uint64_t number) {
+  auto ids = choose_ids(with, it.records, it.effective.config, was.key); // another one may have its range by now
+  if (ids.size == 0) return fail(fault::too_large, "No range of host IDs is free");
+  auto config = it.wanted().config;
+  if (is_renamed) config.try_emplace("volatile.apply_template", "rename");
+  settle_volatile(it.wanted().name, config, with_ports(it.records, it.effective));
+  return changed(spec_record::from_bytes(*was.value), [&](schema::InstanceSpec::Builder s) {
+    if (s.getId() == 0) s.setId(number);
+    s.setIdmapBase(ids.host);
+    s.setIdmapSize(ids.size);
+    it.write(s, config);
+  });
+}
+
+/// They find out that its data is still there, and that it fits the size that counts for the quota.
+std::vector<saga_step> checks_of_volume(entry_reader entry, const std::string& size) {
+  config_map args{{"pool", text(entry.getPool())}, {"volume", text(entry.getVolumes()[0])}};
+  std::vector<saga_step> out{{"volume.check", args}};
+  args["size"] = size;
+  if (!size.empty()) out.push_back({"volume.limit", args});
+  return out;
+}
+
+message<schema::UpdateInstance> update_to(const instance_draft& wanted, schema::InstanceSpec::Reader was) {
+  return message<schema::UpdateInstance>::make([&](schema::UpdateInstance::Builder put) {
+    put.setArchitecture(was.getArchitecture());
+    put.setDescription(was.getDescription());
+    put.setEphemeral(was.getEphemeral());
+    fill(put.initConfig(count(wanted.config)), wanted.config);
+    fill(put.initProfiles(count(wanted.profiles)), wanted.profiles);
+    fill(put.initDevices(count(wanted.devices)), wanted.devices);
+    put.setRestore("trash");
+  });
+}
+
+void restore_base_image(saga& plan, const config_map& former) {
+  auto& own = *std::ranges::find(plan.commit.writes, table::instances, &write::where);
+  auto config = config_in(spec_record::from_bytes(*own.value));
+  for (const auto* key : {"volatile.base_image", "volatile.apply_template"}) {
+    config.erase(key);
+    if (former.contains(key)) config[key] = former.at(key);
+  }
+  own = put(own.where, own.key, with_config(spec_record::from_bytes(*own.value), config));
+}
+
+outcome<void> check_same_disks(const snapshot& records, const std::string& project, entry_reader entry,
+                               post_reader post) {
+  auto former = to_map(entry.getDisks());
+  for (const auto& [name, id] : ids_of_disks(records, project, draft_from_trash(records, project, entry, post).devices))
+    if (get(former, name, id) != id && !to_map(post.getDevices()).contains(name))
+      return fail(fault::wrong_state,
+                  "Its device \"" + name + "\" would get another volume of the same name; specify that device");
+  return {};
+}
+
+template <class Plan>
+outcome<std::shared_ptr<saga>> plan_with_entry(const snapshot& records, const restore_from_trash& request, Plan plan) {
+  return TRY(entry_to_restore(records, request)).read([&](entry_reader entry) {
+    auto out = request.body.read([&](auto body) {
+      return check_same_disks(records, request.head->project, entry, body.getPost()).and_then([&] {
+        return plan(entry, body.getPost());
+      });
+    });
+    if (out) add_trash_restore(**out, records, entry);
+    return out;
+  });
+}
+
+} // namespace
+
+outcome<std::shared_ptr<saga>> plan_undelete(const services& with, const snapshot& records,
+                                             const restore_from_trash& request, uint64_t number) {
+  const auto& head = *request.head;
+  return plan_with_entry(records, request, [&](entry_reader entry, post_reader post) -> outcome<std::shared_ptr<saga>> {
+    auto it = admit_from_trash(records, head, entry, post);
+    if (!it) return tl::unexpected{it.error()};
+    auto name = text(post.getName()), pool = text(entry.getPool());
+    auto plan =
+        std::make_shared<saga>(saga{"instance.undelete", "", request.head, resources_of(it->type, head.project, name),
+                                    "instance/" + in_project(head.project, name)});
+    plan->commit.writes = restored_records(entry, head.project, name);
+    auto& own = plan->commit.writes.front();
+    own = put(own.where, own.key, TRY(undeleted_record(with, *it, own, post.getName() != entry.getName(), number)));
+    plan->commit.conditions.push_back(absent(own.where, own.key));
+    plan->commit.writes.push_back(put(table::statuses, own.key, status_record{}));
+    it->bind(*plan);
+    plan->before = checks_of_volume(entry, it->root("size"));
+    plan->before.push_back({"volume.rename",
+                            {{"pool", pool},
+                             {"from", text(entry.getVolumes()[0])},
+                             {"to", volume_word(it->type, instance_key(head.project, name))}}});
+    plan->commit.events.push_back(lifecycle_event(
+        head, "instance", name, "instance-created", "/1.0/instances/" + name,
+        {{"type", std::string{word_of(it->type)}}, {"storage-pool", pool}, {"trash", text(entry.getId())}}));
+    return plan;
+  });
+}
+
+outcome<std::shared_ptr<saga>> plan_restore_in_place(const instance_data& me, const restore_from_trash& request) {
+  if (!is_down(me))
+    return fail(fault::wrong_state, "The instance is running; stop it, or restore the data under another name");
+  auto records = me.with.db.read();
+  return plan_with_entry(records, request, [&](entry_reader entry, post_reader post) -> outcome<std::shared_ptr<saga>> {
+    auto wanted = draft_from_trash(records, me.project, entry, post);
+    for (const auto& [key, value] : config_in(me.spec().value_or(spec_record{})))
+      if (key.starts_with("security.protection.")) wanted.config[key] = value;
+    auto was = spec_record::from_bytes(to_string(entry.getRecords()[0].getValue()));
+    auto plan = TRY(plan_change(me, {was.read([&](auto s) { return update_to(wanted, s); }), request.head}, true));
+    plan->kind = "instance.restore";
+    restore_base_image(*plan, wanted.config);
+    auto effective = expand(records, me.project, wanted.profiles, {}, wanted.devices);
+    plan->before = checks_of_volume(entry, std::string{get(*root_disk(effective.devices), "size")});
+    plan->commit.events = {lifecycle_event(*request.head, "instance", me.name, "instance-restored", me.url(),
+                                           {{"trash", text(entry.getId())}})};
+    add_replacement(*plan, me, text(entry.getPool()), text(entry.getVolumes()[0]));
+    return plan;
+  });
+}
+
+} // namespace troupe

@@ -1,0 +1,20 @@
+#include "actors/storage/trash_room.hpp"
+
+#include "messages/try.hpp"
+
+#include <algorithm>
+
+namespace troupe {
+
+uint64_t missing_reserve(const pool_space& space) {
+  auto reserve = std::min(space.total / 10, uint64_t{10} << 30), free = space.total - std::min(space.used, space.total);
+  return reserve - std::min(reserve, free);
+}
+
+outcome<void> check_trash_room(storage_driver& driver) {
+  if (missing_reserve(TRY(driver.space())) == 0) return {};
+  return fail(fault::wrong_state,
+              "The storage pool is too full to keep data in the trash; free some space, or do without the trash");
+}
+
+} // namespace troupe

@@ -1,0 +1,13 @@
+#pragma once
+
+#include "gateway/apply/change_set.hpp"
+
+namespace troupe {
+
+/// Fills in the consequences, and binds each deletion to its share of them.
+void add_effects(const services& with, change_set& changes);
+
+/// fault::precondition if the deletion would now take other snapshots or backups along than was planned.
+outcome<void> check_same_effects(const snapshot& records, const planned_change& deletion);
+
+} // namespace troupe

@@ -1,0 +1,69 @@
+#include "gateway/apply/fixed_fields.hpp"
+
+#include "actors/records/architecture.hpp"
+#include "actors/records/members.hpp"
+#include "messages/architecture_table.hpp"
+#include "messages/json_text.hpp"
+#include "messages/try.hpp"
+
+namespace troupe {
+namespace {
+
+std::string text_field(const nlohmann::json& of, const char* name) {
+  return of.contains(name) && of[name].is_string() ? of[name].get<std::string>() : "";
+}
+
+bool is_on_target(const snapshot& records, const std::string& target, const std::string& location) {
+  if (target.empty() || target == location) return true;
+  auto member = member_named(records, location);
+  return member && target.starts_with('@') &&
+         std::ranges::count(member->record.read([](auto m) { return to_vector(m.getGroups()); }), target.substr(1)) > 0;
+}
+
+outcome<bool> is_from_source(const api_session& session, const document_entry& entry, const std::string& base_image) {
+  const auto& source = entry.source;
+  auto alias = text_field(source, "alias"), fingerprint = text_field(source, "fingerprint");
+  if (text_field(source, "type") != "image") return text_field(source, "type") != "none" || base_image.empty();
+  if (base_image.empty()) return false;
+  if (!fingerprint.empty() || base_image.starts_with(alias)) return base_image.starts_with(fingerprint);
+  auto last = find_applied_record(session.with.db.read(), entry.of);
+  bool is_recorded = last && last->base_image == base_image;
+  if (is_recorded && text_field(last->source, "alias") == alias &&
+      text_field(last->source, "server") == text_field(source, "server"))
+    return true;
+  bool is_local = text_field(source, "server").empty();
+  auto found = TRY(
+      session.find({"", entry.of.project, is_local ? "/1.0/images/aliases/" + alias : "/1.0/images/" + base_image}));
+  if (!found) return !is_recorded; // nothing is left to compare with
+  return is_local ? found->metadata["target"] == base_image
+                  : text_field(found->metadata["update_source"], "alias") == alias;
+}
+
+} // namespace
+
+outcome<void> check_fixed_fields(const document_entry& entry, const nlohmann::json& live) {
+  for (const char* field : {"type", "content_type", "architecture"}) {
+    auto given = text_field(entry.body, field);
+    if (!given.empty() && given != text_field(live, field) && canonical_architecture(given) != text_field(live, field))
+      return fail(fault::invalid,
+                  std::string{"Its "} + field + " is " + dump_json(live[field]) + ", which cannot be changed");
+  }
+  return {};
+}
+
+outcome<std::vector<fixed_difference>> fixed_differences(const api_session& session, const document_entry& entry,
+                                                         const nlohmann::json& live) {
+  std::vector<fixed_difference> out;
+  auto location = text_field(live, "location");
+  if (!location.empty() && !is_on_target(session.with.db.read(), entry.target, location))
+    out.push_back({entry.of, "target", entry.target, location});
+  if (entry.source.is_null()) return out;
+  auto base_image = text_field(live["config"], "volatile.base_image");
+  auto declared = text_field(entry.source, "alias") + text_field(entry.source, "fingerprint");
+  if (!TRY(is_from_source(session, entry, base_image)))
+    out.push_back({entry.of, "image", declared.empty() ? "none" : declared,
+                   base_image.empty() ? "none" : base_image.substr(0, 12)});
+  return out;
+}
+
+} // namespace troupe

@@ -1,0 +1,16 @@
+#pragma once
+
+#include "gateway/apply/document.hpp"
+
+namespace troupe {
+
+// The declared values that only a creation applies. `live` is what a GET shows.
+
+/// Refuses another type or architecture.
+outcome<void> check_fixed_fields(const document_entry& entry, const nlohmann::json& live);
+
+/// Another image or cluster member. An alias counts as what it meant when it was last found to fit.
+outcome<std::vector<fixed_difference>> fixed_differences(const api_session& session, const document_entry& entry,
+                                                         const nlohmann::json& live);
+
+} // namespace troupe
