@@ -6,6 +6,8 @@
 
 namespace troupe {
 
+constexpr int exit_differences = 3; // with --exit-code
+
 /// A POST that changes resources, and that the server can plan.
 struct change_request {
   remote on;

@@ -1,44 +1,21 @@
 #include "cli/apply/commands.hpp"
+#include "cli/apply/document_files.hpp"
 #include "cli/apply/plan.hpp"
 #include "cli/base/fields.hpp"
 #include "cli/list/output.hpp"
 #include "cli/remote/chosen_server.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/remote/image_source.hpp"
-#include "cli/yaml/typed_yaml.hpp"
 #include "messages/try.hpp"
-#include "runtime/base/io.hpp"
 
 #include <filesystem>
 #include <iostream>
-#include <yaml-cpp/yaml.h>
 
 namespace troupe {
 
 using nlohmann::json;
 
 namespace {
-
-outcome<json> read_apply_document(const std::string& file) {
-  constexpr typed_yaml yaml{"Line "};
-  auto text = file == "-" ? read_all(STDIN_FILENO, "the standard input") : read_whole_file(file);
-  auto root = TRY(yaml.document(TRY(std::move(text))));
-  if (root.IsNull()) return fail(fault::invalid, "The document is empty");
-  auto out = json::object();
-  TRY(yaml.members(root, "The document", [&](const std::string& key, const YAML::Node& value) {
-    if (!value.IsSequence()) return yaml.value(value, yaml_shape::any, key).map([&](json read) { out[key] = read; });
-    out[key] = json::array();
-    outcome<void> done;
-    for (auto entry = value.begin(); done && entry != value.end(); ++entry) {
-      auto& fields = out[key].emplace_back(json::object());
-      done = yaml.members(*entry, "An entry of " + key, [&](const std::string& name, const YAML::Node& field) {
-        return yaml.value(field, yaml_shape::any, name).map([&](json read) { fields[name] = std::move(read); });
-      });
-    }
-    return done;
-  }));
-  return out;
-}
 
 /// Only the client knows what the remote in "images:debian/12" is.
 outcome<void> resolve_remote_images(const invocation& call, const remote& to, json& document) {
@@ -53,7 +30,8 @@ outcome<void> resolve_remote_images(const invocation& call, const remote& to, js
 }
 
 outcome<change_request> apply_request_of(const invocation& call) {
-  auto document = TRY(read_apply_document(call.text("--file")));
+  if (call.all("--file").empty()) return call.misuse("--file is missing: YAML or JSON file; - for stdin");
+  auto document = TRY(read_document_files(call.all("--file")));
   auto on = TRY(chosen_server(call));
   TRY(resolve_remote_images(call, on, document));
   return change_request{std::move(on), "/1.0/apply", {{"document", document}, {"prune", call.flag("--prune")}}};
@@ -82,16 +60,17 @@ outcome<void> check_server_of_history(const invocation& call, const remote& chos
 outcome<void> run_apply(const invocation& call) { return plan_and_run(call, TRY(apply_request_of(call)), "Applying"); }
 
 outcome<void> run_apply_diff(const invocation& call) {
-  constexpr int exit_differences = 3;
   auto plan = TRY(show_plan(call, TRY(apply_request_of(call))));
-  if (call.flag("--exit-code") && !plan["resources"].empty()) call.exit_code = exit_differences;
+  if (call.flag("--exit-code") && !(plan["resources"].empty() && plan["differences"].empty()))
+    call.exit_code = exit_differences;
   return {};
 }
 
 outcome<void> run_apply_export(const invocation& call) {
   auto on = TRY(chosen_server(call));
-  auto document =
-      TRY(on.at.get(call.flag("--all-projects") ? "/1.0/apply/export?all-projects=true" : on.url("/1.0/apply/export")));
+  std::string targets = call.flag("--targets") ? "targets=true" : "targets=false";
+  auto document = TRY(on.at.get(call.flag("--all-projects") ? "/1.0/apply/export?all-projects=true&" + targets
+                                                            : on.url("/1.0/apply/export", targets)));
   if (auto& name = call.text("--name"); !name.empty()) std::cout << to_yaml({{"name", name}});
   if (!document.empty()) std::cout << to_yaml(document);
   return {};

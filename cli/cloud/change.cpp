@@ -27,11 +27,12 @@ outcome<nlohmann::json> show_cloud_plan(const server& daemon, const nlohmann::js
 
 outcome<void> change_cloud(const remote& on, const invocation& call, const nlohmann::json& request,
                            const std::string& question, const std::string& done) {
-  TRY(show_cloud_plan(on.at, request));
+  auto plan = TRY(show_cloud_plan(on.at, request));
   if (call.flag("--dry-run")) return {};
   if (!question.empty()) TRY(confirm(call, question));
   interrupt stop;
-  auto job = TRY(task::begin({on.at, "default", on.name}, stop, "Cloud", "POST", "/1.0/cloud", request));
+  auto job = TRY(
+      task::begin({on.at, "default", on.name}, stop, "Cloud", "POST", "/1.0/cloud", request, text_of(plan, "digest")));
   TRY(request["action"] == "upgrade" ? job.finish_across_restarts() : job.finish());
   std::cout << printable(done) << std::endl;
   return {};

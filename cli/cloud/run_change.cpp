@@ -48,7 +48,7 @@ outcome<void> run_cloud_undo(const invocation& call) {
     std::cout << "There is no cloud to undo\n";
     return {};
   }
-  TRY(show_cloud_plan(daemon, request));
+  auto digest = text_of(TRY(show_cloud_plan(daemon, request)), "digest");
   if (call.flag("--dry-run")) return {};
   TRY(confirm(call, "Delete the cloud?"));
   if (auto running = text_of(cloud, "operation");
@@ -56,9 +56,10 @@ outcome<void> run_cloud_undo(const invocation& call) {
       text_of(TRY(daemon.get("/1.0/operations/" + running + "?recursion=1")), "kind") == "cloud.init") {
     static_cast<void>(daemon.change("DELETE", "/1.0/operations/" + running, {})); // it may have ended
     TRY(daemon.get("/1.0/operations/" + running + "/wait"));
+    digest.clear(); // the creation has gone on since the plan, with disks that were confirmed for it
   }
   interrupt stop;
-  TRY(do_task({daemon, "default"}, stop, "Cloud", "POST", "/1.0/cloud", request));
+  TRY(do_task({daemon, "default"}, stop, "Cloud", "POST", "/1.0/cloud", request, digest));
   std::cout << "The cloud is deleted\n";
   return {};
 }

@@ -76,7 +76,8 @@ outcome<void> find_replaced(setup_run& run) {
 outcome<void> run_planned(const setup_run& run, const server_gathering& servers, const json& request,
                           const json& plan) {
   interrupt stop;
-  auto job = TRY(task::begin({run.daemon, "default"}, stop, "Cloud", "POST", "/1.0/cloud", request));
+  auto job =
+      TRY(task::begin({run.daemon, "default"}, stop, "Cloud", "POST", "/1.0/cloud", request, text_of(plan, "digest")));
   for (auto& join : plan["joins"]) {
     auto name = text_of(join, "name");
     if (auto joined = servers.admit(join, stop); !joined)
@@ -93,13 +94,13 @@ outcome<void> run_planned(const setup_run& run, const server_gathering& servers,
 outcome<void> replace_member(const setup_run& run, const server_gathering& servers, const json& request, bool asks) {
   json removal{{"action", "remove"}, {"member", run.replaced}, {"force", true}}, trial = request;
   trial["replaces"] = run.replaced;
-  TRY(show_cloud_plan(run.daemon, removal));
+  auto plan = TRY(show_cloud_plan(run.daemon, removal));
   TRY(show_cloud_plan(run.daemon, trial));
   if (run.call.flag("--dry-run")) return {};
   if (asks) TRY(confirm(run.call, "Remove " + run.replaced + " from the cloud, and add the new servers?"));
   {
     interrupt stop;
-    TRY(do_task({run.daemon, "default"}, stop, "Cloud", "POST", "/1.0/cloud", removal));
+    TRY(do_task({run.daemon, "default"}, stop, "Cloud", "POST", "/1.0/cloud", removal, text_of(plan, "digest")));
   }
   std::cout << printable(run.replaced) << " is removed" << std::endl;
   return run_planned(run, servers, request, TRY(run.daemon.change("POST", "/1.0/cloud/plan", request)));

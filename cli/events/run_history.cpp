@@ -8,6 +8,8 @@
 #include "cli/resources/entity_name.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -50,7 +52,7 @@ std::string number_cell(const json& event) {
 std::string changes_cell(const json& event) {
   std::string out;
   for (auto& change : event.value("/metadata/changes"_json_pointer, json::array()))
-    out += (out.empty() ? "" : "\n") + change_line(change);
+    out += (out.empty() ? "" : "\n") + joined(change_lines(change), "\n");
   return out;
 }
 
@@ -75,6 +77,7 @@ constexpr column history_columns[] = {
     {'c', "CONTEXT", context_cell, false},
     {'d', "CHANGES", changes_cell, false},
     {'r', "RESOURCE", [](const json& event) { return event.value("/metadata/source"_json_pointer, ""); }, false},
+    field_column('i', "ID", "resource_id", false),
     {'b', "BY", short_requestor_cell, true, requestor_cell},
     {'p', "CURSOR", [](const json& event) { return event.value("cursor", ""); }, false},
 };
@@ -89,7 +92,10 @@ outcome<void> run_history(const invocation& call) {
   json events;
   if (of_many) {
     events = TRY(daemon.get(there.on.url("/1.0/events/history", "type=lifecycle&" + limit)));
-  } else {
+  } else if (is_uuid(there.name)) {
+    events = TRY(daemon.get("/1.0/events/history?id=" + there.name + '&' + limit));
+  }
+  if (!of_many && events.empty()) { // an instance can have a UUID as its name
     auto entity = TRY(find_entity(daemon, there.name, there.on.project));
     events = TRY(daemon.get("/1.0/events/history?entity=" + percent_encoded(entity.of_events()) + '&' + limit));
     if (events.empty()) TRY(check_entity(daemon, entity));

@@ -1,6 +1,7 @@
 #include "cli/instances/runs.hpp"
 #include "cli/instances/wait_for_state.hpp"
 #include "cli/list/list.hpp"
+#include "cli/tasks/dry_run.hpp"
 
 namespace troupe {
 namespace {
@@ -70,7 +71,10 @@ constexpr argument restart_arguments[] = {instances_arg, all_arg, force_arg, sto
 constexpr argument pause_arguments[] = {instances_arg, all_arg};
 constexpr argument delete_arguments[] = {
     {"INSTANCE", kind::required_words, "instance names; NAME/SNAPSHOT for a snapshot"},
-    {"-f,--force", kind::flag, "stop running instances first"}};
+    {"-f,--force", kind::flag, "stop running instances first"},
+    trash_option,
+    dry_run_option,
+    plan_option};
 constexpr argument wait_arguments[] = {
     instance_arg,
     {"STATE", kind::required_positional, "running, stopped, paused, ready, agent or deleted", "", states_to_wait_for},
@@ -139,7 +143,10 @@ constexpr argument snapshot_rename_arguments[] = {instance_arg,
 constexpr argument restore_arguments[] = {instance_arg,
                                           {"SNAPSHOT", kind::positional, "name, or INSTANCE/SNAPSHOT"},
                                           {"--stateful", kind::flag, "also restore the memory state"},
-                                          disk_volumes_arg};
+                                          disk_volumes_arg,
+                                          trash_option,
+                                          dry_run_option,
+                                          plan_option};
 
 constexpr argument source_arg{"SOURCE", kind::required_positional, "instance, or INSTANCE/SNAPSHOT"};
 constexpr argument target_arg{"TARGET", kind::positional, "new name; REMOTE: or REMOTE:NAME on another server"};
@@ -178,7 +185,10 @@ constexpr argument rebuild_arguments[] = {
     {"IMAGE", kind::required_positional, image_arg.help},
     {"INSTANCE", kind::positional, instance_arg.help},
     {"--empty", kind::flag, "rebuild the instance without an image"},
-    {"-f,--force", kind::flag, "stop a running instance, and start it again afterwards"}};
+    {"-f,--force", kind::flag, "stop a running instance, and start it again afterwards"},
+    trash_option,
+    dry_run_option,
+    plan_option};
 constexpr argument top_arguments[] = {
     {"REMOTE", kind::positional, "remote server, with a colon: office:"},
     {"--all-projects", kind::flag, "instances of all projects"},

@@ -3,6 +3,7 @@
 #include "cli/instances/runs.hpp"
 #include "cli/instances/targets.hpp"
 #include "cli/instances/wait_for_state.hpp"
+#include "cli/tasks/dry_run.hpp"
 #include "messages/try.hpp"
 
 #include <set>
@@ -56,6 +57,22 @@ outcome<void> change_power(const invocation& call, const power_verb& verb) {
   return open_console(targets.front().on, targets.front().name, call.text("--console"));
 }
 
+std::string path_to_delete(const target& each) {
+  auto slash = each.name.find('/');
+  auto path = "/1.0/instances/" + percent_encoded(each.name.substr(0, slash));
+  return slash == std::string::npos ? path : path + "/snapshots/" + percent_encoded(each.name.substr(slash + 1));
+}
+
+outcome<void> delete_with_plan(const invocation& call, const std::vector<target>& targets) {
+  if (call.flag("--force")) return call.misuse("--force cannot be planned; stop the instance first");
+  if (call.flag("--plan") && targets.size() > 1) return call.misuse("--plan requires a single instance");
+  for (const auto& each : targets) {
+    if (each.problem) return tl::unexpected{*each.problem};
+    TRY(run_destructive(call, each.on, "Deleting " + each.name, "DELETE", path_to_delete(each), nullptr));
+  }
+  return {};
+}
+
 } // namespace
 
 outcome<void> run_start(const invocation& call) {
@@ -76,6 +93,7 @@ outcome<void> run_resume(const invocation& call) {
 
 outcome<void> run_delete(const invocation& call) {
   auto targets = TRY(find_targets(call, {}));
+  if (call.flag("--dry-run") || call.flag("--plan")) return delete_with_plan(call, targets);
   interrupt stop;
   auto is_snapshot = [](const target& each) { return each.name.find('/') != std::string::npos; };
   std::set<std::string> gone; // ephemeral ones go with their stop
@@ -84,15 +102,14 @@ outcome<void> run_delete(const invocation& call) {
       if (is_snapshot(each)) return std::nullopt;
       auto now = TRY(each.on.at.until(stop).get(each.on.url(each.path())));
       if (now.value("status", "") == "Stopped") return std::nullopt;
+      if (!TRY(trash_query(call, each.on)).empty() && now.value("ephemeral", false))
+        return fail(fault::invalid, "An ephemeral instance is deleted by its stop, and cannot go to the trash");
       if (now.value("ephemeral", false)) gone.insert(each.typed);
       return step{"PUT", each.on.url(each.path() + "/state"), {{"action", "stop"}, {"force", true}, {"timeout", -1}}};
     });
   do_all(targets, stop, "Deleting", [&](const target& each) -> outcome<std::optional<step>> {
     if (gone.contains(each.typed)) return std::nullopt;
-    auto slash = each.name.find('/');
-    auto path = "/1.0/instances/" + percent_encoded(each.name.substr(0, slash));
-    if (is_snapshot(each)) path += "/snapshots/" + percent_encoded(each.name.substr(slash + 1));
-    return step{"DELETE", each.on.url(path)};
+    return step{"DELETE", each.on.url(path_to_delete(each), TRY(trash_query(call, each.on)))};
   });
   return report(call, targets, "deleted");
 }

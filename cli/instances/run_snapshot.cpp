@@ -2,6 +2,7 @@
 #include "cli/instances/runs.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
+#include "cli/tasks/dry_run.hpp"
 #include "cli/tasks/task.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
@@ -124,12 +125,10 @@ outcome<void> run_snapshot_rename(const invocation& call) {
 outcome<void> run_restore(const invocation& call) {
   auto at = TRY(find_snapshot(call, call.text("INSTANCE"), call.text("SNAPSHOT")));
   TRY(want_name(call, at));
-  interrupt stop;
   json body{{"restore", at.instance + "/" + at.snapshot}, {"stateful", call.flag("--stateful")}};
   if (auto mode = TRY(disk_volumes_mode(call, at.on)); !mode.empty()) body["restore_disk_volumes_mode"] = mode;
-  return do_task(at.on, stop, "Restoring " + at.instance, "PUT",
-                 at.on.url("/1.0/instances/" + percent_encoded(at.instance)), body)
-      .map([](auto&&) {});
+  return run_destructive(call, at.on, "Restoring " + at.instance, "PUT",
+                         "/1.0/instances/" + percent_encoded(at.instance), body);
 }
 
 } // namespace troupe

@@ -153,4 +153,10 @@ outcome<json> read_wishes(const invocation& call, const remote& on) {
   return out;
 }
 
+outcome<json> typed_devices(const invocation& call) {
+  auto out = json::object();
+  for (const auto& typed : call.all("--device")) TRY(add_device_key(call, typed, out));
+  return out;
+}
+
 } // namespace troupe

@@ -7,6 +7,7 @@
 #include "cli/resources/runs.hpp"
 #include "cli/resources/verbs.hpp"
 #include "cli/resources/volume.hpp"
+#include "cli/tasks/dry_run.hpp"
 
 namespace troupe {
 
@@ -106,7 +107,8 @@ constexpr argument pool_info_arguments[] = {arg::pool, {"--bytes", kind::flag, "
 constexpr argument volume_list_arguments[] = {
     {"POOL", kind::positional, "only the volumes of this pool, or REMOTE:POOL"}, list_format, list_columns};
 constexpr argument volume_arguments[] = {arg::pool, arg::volume, arg::member};
-constexpr argument volume_many_arguments[] = {arg::pool, arg::several(arg::volume), arg::member};
+constexpr argument volume_many_arguments[] = {
+    arg::pool, arg::several(arg::volume), arg::member, trash_option, dry_run_option, plan_option};
 constexpr argument volume_get_arguments[] = {arg::pool, arg::volume, arg::key, arg::property, arg::member};
 constexpr argument volume_set_arguments[] = {arg::pool, arg::volume, arg::settings, arg::property, arg::member};
 constexpr argument volume_rename_arguments[] = {arg::pool, arg::volume, arg::new_name, arg::member};
@@ -140,7 +142,9 @@ constexpr argument volume_snapshot_arguments[] = {
     {"--no-expiry", kind::flag, "never expire, regardless of snapshots.expiry"},
     arg::member};
 constexpr argument volume_restore_arguments[] = {
-    arg::pool, arg::volume, {"SNAPSHOT", kind::required_positional, "name of the snapshot"}, arg::member};
+    arg::pool,   arg::volume,  {"SNAPSHOT", kind::required_positional, "name of the snapshot"},
+    arg::member, trash_option, dry_run_option,
+    plan_option};
 
 constexpr argument image_arguments[] = {arg::image};
 constexpr argument vm_image{"--vm", kind::flag, "on an image server: the VM image of that alias"};
@@ -294,7 +298,7 @@ constexpr command table[] = {
      "    troupe storage volume copy default/data plain/data size=     to a pool without quotas\n"},
     {"storage volume move", "Move a storage volume to another pool or server", volume_move_arguments, run_volume_move},
     {"storage volume delete", "Delete storage volumes or their snapshots", volume_many_arguments,
-     with_each<find_named_volume, delete_resource>},
+     with_each<find_named_volume, delete_named_volume>},
     {"storage volume attach", "Attach a storage volume to an instance", volume_attach_arguments, run_volume_attach,
      "    troupe storage volume create default data size=10GiB\n"
      "    troupe storage volume attach default data web /data\n"},

@@ -3,6 +3,7 @@
 #include "cli/base/editor.hpp"
 #include "cli/list/output.hpp"
 #include "cli/list/text.hpp"
+#include "cli/tasks/dry_run.hpp"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
@@ -115,6 +116,12 @@ outcome<void> change_resource(const resource& one, const resource_change& change
 outcome<void> request_change(const resource& one, const std::string& method, const json& body) {
   auto done = one.on.at.change(method, one.url(), body);
   return done ? outcome<void>{} : tl::unexpected{with_name(one, done.error())};
+}
+
+outcome<void> destroy_data(const resource& one, const invocation& call, const std::string& method, const json& body) {
+  return run_destructive(call, one.on, "The " + one.title(), method, one.path, body).map_error([&](const error& why) {
+    return with_name(one, why);
+  });
 }
 
 outcome<void> create_resource(const remote& on, const std::string& collection, const json& body) {

@@ -31,6 +31,9 @@ outcome<void> change_resource(const resource& one, const resource_change& change
 
 /// Sends a request without or with a body (null: none), and waits for what it begins.
 outcome<void> request_change(const resource& one, const std::string& method, const nlohmann::json& body);
+/// The same with the options of `run_destructive`.
+outcome<void> destroy_data(const resource& one, const invocation& call, const std::string& method,
+                           const nlohmann::json& body);
 outcome<void> create_resource(const remote& on, const std::string& collection, const nlohmann::json& body);
 
 /// In an editor, or as YAML on stdin says.

@@ -277,8 +277,11 @@ outcome<void> run_volume_snapshot(const invocation& call) {
 }
 
 outcome<void> run_volume_restore(const invocation& call) {
-  auto one = find_named_volume(call);
-  return one ? request_change(*one, "PUT", {{"restore", call.text("SNAPSHOT")}}) : tl::unexpected{one.error()};
+  return destroy_data(TRY(find_named_volume(call)), call, "PUT", {{"restore", call.text("SNAPSHOT")}});
+}
+
+outcome<void> delete_named_volume(const resource& one, const invocation& call) {
+  return destroy_data(one, call, "DELETE", nullptr);
 }
 
 } // namespace troupe

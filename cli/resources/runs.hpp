@@ -50,6 +50,7 @@ outcome<void> run_volume_copy(const invocation& call);
 outcome<void> run_volume_move(const invocation& call);
 outcome<void> run_volume_snapshot(const invocation& call);
 outcome<void> run_volume_restore(const invocation& call);
+outcome<void> delete_named_volume(const resource& one, const invocation& call);
 
 outcome<void> run_image_list(const invocation& call);
 outcome<void> run_image_show(const invocation& call);

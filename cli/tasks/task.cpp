@@ -37,8 +37,9 @@ task::task(const remote& on, const interrupt& stop, std::string subject, json en
 }
 
 outcome<task> task::begin(const remote& on, const interrupt& stop, std::string subject, const std::string& method,
-                          const std::string& target, const json& body) {
+                          const std::string& target, const json& body, const std::string& plan) {
   http_call call{.method = method, .target = target};
+  if (!plan.empty()) call.headers.emplace_back("X-Troupe-If-Plan", plan);
   if (!body.is_null()) {
     call.headers.emplace_back("Content-Type", "application/json");
     call.body.emplace_back(dump_json(body));
@@ -143,8 +144,8 @@ outcome<json> task::result_of(outcome<json> operation) {
 }
 
 outcome<json> do_task(const remote& on, const interrupt& stop, const std::string& subject, const std::string& method,
-                      const std::string& target, const json& body) {
-  auto begun = TRY(task::begin(on, stop, subject, method, target, body));
+                      const std::string& target, const json& body, const std::string& plan) {
+  auto begun = TRY(task::begin(on, stop, subject, method, target, body, plan));
   return begun.finish();
 }
 

@@ -14,8 +14,9 @@ class interrupt;
 class task {
 public:
   /// Sends the request; fails if it is refused. `subject` is what the user reads: "Creating web".
+  /// `plan`: the digest of a confirmed plan; the server refuses the request if its consequences are others by now.
   static outcome<task> begin(const remote& on, const interrupt& stop, std::string subject, const std::string& method,
-                             const std::string& target, const nlohmann::json& body);
+                             const std::string& target, const nlohmann::json& body, const std::string& plan = "");
 
   /// Waits for the end: the operation, or the metadata of a request that was done at once.
   outcome<nlohmann::json> finish();
@@ -40,7 +41,8 @@ private:
 
 /// Begins and finishes.
 outcome<nlohmann::json> do_task(const remote& on, const interrupt& stop, const std::string& subject,
-                                const std::string& method, const std::string& target, const nlohmann::json& body);
+                                const std::string& method, const std::string& target, const nlohmann::json& body,
+                                const std::string& plan = "");
 
 /// The server's sentence about one of the things that a user may have named: with its name, if it has none.
 error about(const std::string& name, error why);

@@ -8,6 +8,7 @@
 #include "cli/resources/bucket_commands.hpp"
 #include "cli/resources/metadata_commands.hpp"
 #include "cli/resources/standard_commands.hpp"
+#include "cli/trash/commands.hpp"
 #include "cli/usage/runs.hpp"
 #include "cli/warnings/commands.hpp"
 
@@ -50,6 +51,7 @@ constexpr group_line group_lines[] = {
     {"config metadata", "Manage the image metadata of an instance"},
     {"config template", "Manage the file templates of an instance"},
     {"config trust", "Manage trusted clients"},
+    {"document", "List, release and revert applied documents"},
     {"file", "Download, upload, edit, mount and delete files in instances"},
     {"image", "List, copy, build, import and serve images"},
     {"image alias", "Manage image aliases"},
@@ -70,6 +72,7 @@ constexpr group_line group_lines[] = {
     {"storage", "Manage storage pools and volumes"},
     {"storage volume", "Manage storage volumes"},
     {"subscription", "Manage durable subscriptions of the event log"},
+    {"trash", "Restore deleted instances and volumes"},
     {"warning", "List, acknowledge and delete warnings"},
 };
 
@@ -124,11 +127,16 @@ std::span<const section> sections() {
     std::ranges::copy(warning_commands(), std::back_inserter(rows));
     return rows;
   }();
+  static const auto of_undo = [] {
+    std::vector<command> rows{apply_commands().begin(), apply_commands().end()};
+    std::ranges::copy(trash_commands(), std::back_inserter(rows));
+    return rows;
+  }();
   static const section all[] = {
-      {"Instances", instance_commands()},       {"Images, networks, storage and settings", resources},
-      {"Documents and undo", apply_commands()}, {"The server", of_server},
-      {"Clusters", cluster_commands()},         {"Clouds", cloud_commands()},
-      {"This client", remote_commands()},       {"", usage_commands()}};
+      {"Instances", instance_commands()}, {"Images, networks, storage and settings", resources},
+      {"Documents and undo", of_undo},    {"The server", of_server},
+      {"Clusters", cluster_commands()},   {"Clouds", cloud_commands()},
+      {"This client", remote_commands()}, {"", usage_commands()}};
   return all;
 }
 

@@ -121,6 +121,7 @@ private:
     // A later value overrides an earlier one, but a file that is dropped would be missing from the result.
     if (name == "--file" && !out_.call.values[name].empty() && out_.call.values[name] != value)
       refuse("--file can be given only once");
+    if (name == "--plan" && value.empty()) refuse("--plan is empty"); // an unset variable must not lift the guard
     if (option.what == kind::texts)
       out_.call.lists[name].push_back(value);
     else

@@ -140,7 +140,7 @@ constexpr argument monitor_arguments[] = {
 };
 
 constexpr argument history_arguments[] = {
-    {"ENTITY", positional, "instance name, KIND/NAME or KIND/PROJECT/NAME (default: the whole project)"},
+    {"ENTITY", positional, "instance name, KIND/NAME, KIND/PROJECT/NAME or an ID (default: the whole project)"},
     {"--limit", number, "show this many of the newest events", "100"},
     list_format,
     list_columns,
