@@ -236,3 +236,38 @@ scene("nothing typed is lost", async () => {
 });
 
 await curtain(deleteInstances);
+
+scene("the trash restores an instance whose name is taken, and is emptied", async () => {
+  const name = await create("mistake");
+  await api("POST", `/1.0/instances/${name}/snapshots`, { name: "monday" });
+  const page = await visit("trash");
+  await api("DELETE", `/1.0/instances/${name}?trash=true`);
+  await api("POST", "/1.0/instances", { name, source: { type: "none" } });
+  await choose(page, `Actions for ${name}`, "Restore");
+  await shows(dialog(page), "already exists");
+  await field(dialog(page), "New name").fill(`${name}-old`);
+  await isAccessible(page, "the trash");
+  await apply(page, "Restore");
+  assert.deepEqual(await get(`/1.0/instances/${name}-old/snapshots`), [`/1.0/instances/${name}-old/snapshots/monday`]);
+  await row(page, name).waitFor({ state: "detached" });
+  await api("DELETE", `/1.0/instances/${name}?trash=true`);
+  await choose(page, `Actions for ${name}`, "Delete");
+  await apply(page, "Delete");
+  assert(!(await get("/1.0/trash?recursion=1")).some((entry) => entry.name === name));
+  await deleteInstances();
+});
+
+scene("a deletion is refused if more would be lost than its plan has shown", async () => {
+  const name = await create("confirmed");
+  const page = await visit("instances");
+  await choose(page, `Actions for ${name}`, "Delete");
+  await shows(dialog(page), `Delete instance ${name}: its data is lost for good`);
+  await page.route(`**/1.0/instances/${name}`, async (route) => {
+    if (route.request().method() === "DELETE") await api("POST", `/1.0/instances/${name}/snapshots`, { name: "late" });
+    await route.continue();
+  });
+  await button(dialog(page), "Delete").click();
+  await shows(dialog(page), "The consequences have changed");
+  assert.equal((await get(`/1.0/instances/${name}/snapshots`)).length, 1);
+  await deleteInstances();
+});

@@ -168,7 +168,10 @@ scene("a change whose answer is lost with the daemon is done once", async () => 
     "**/snapshots",
     async (route) => {
       await api("POST", `/1.0/instances/${name}/snapshots`, route.request().postData(), {
-        headers: { "Idempotency-Key": await route.request().headerValue("Idempotency-Key") },
+        headers: {
+          "Idempotency-Key": await route.request().headerValue("Idempotency-Key"),
+          "X-Troupe-If-Plan": await route.request().headerValue("X-Troupe-If-Plan"),
+        },
       });
       await route.abort();
     },

@@ -239,7 +239,33 @@ export interface FieldChange {
   new: unknown;
 }
 
+export interface Consequence {
+  action: string;
+  type: string;
+  name: string;
+  url: string;
+  loses_data: boolean;
+  to_trash: boolean;
+}
+
+export interface TrashEntry {
+  id: string;
+  type: "instance" | "storage_volume";
+  name: string;
+  project: string;
+  reason: "deleted" | "overwritten";
+  created_at: string;
+  expires_at: string;
+  requestor: string;
+  /** -1: not measured yet. */
+  size: number;
+  snapshots: string[];
+}
+
 export interface Plan {
+  consequences?: Consequence[];
+  digest?: string;
+  notes?: string[];
   possible: boolean;
   steps: Step[];
   restrictions: { message: string }[];

@@ -18,13 +18,20 @@ const refused = (message: string): Plan => ({
 });
 
 async function outlineOf(url: string, body: unknown): Promise<Plan> {
-  const { metadata } = await send<{ steps: string[]; notes: string[]; problems: string[] }>({
+  const { metadata } = await send<{ steps: string[]; notes: string[]; problems: string[]; digest: string }>({
     method: "POST",
     url,
     body,
   });
   const restrictions = metadata.problems.map((message) => ({ message }));
-  return { possible: restrictions.length === 0, steps: [], restrictions, at_restart: [], outline: metadata };
+  return {
+    possible: restrictions.length === 0,
+    steps: [],
+    restrictions,
+    at_restart: [],
+    outline: metadata,
+    digest: metadata.digest,
+  };
 }
 
 /** What the server would do. Nothing, where the change says it itself. */
@@ -34,6 +41,17 @@ export async function planOf(change: Change, wanted: () => boolean): Promise<Pla
   const plan = async () =>
     change.plannedAt ? outlineOf(change.plannedAt, change.body) : (await send<Plan>(call)).metadata;
   return asking(async () => (wanted() ? plan() : undefined)).catch((problem) => refused(asApiError(problem).message));
+}
+
+/** The server refuses these changes if their consequences are no longer those of `plans`. */
+export function boundTo(job: Job, plans: (Plan | undefined)[] = []): Job {
+  return job.map((change, at) => {
+    const plan = plans[at];
+    // An earlier change of the job may add harmless consequences to a later one.
+    const binds = at === 0 || plan?.consequences?.some(({ loses_data }) => loses_data);
+    if (!binds || !plan?.digest || change.plannedBody) return change;
+    return { ...change, headers: { ...change.headers, "X-Troupe-If-Plan": plan.digest } };
+  });
 }
 
 /** A request whose answer was lost is sent again under its key, so that it is done once. */

@@ -1,5 +1,5 @@
 import { useRef } from "preact/hooks";
-import type { Plan } from "../api/types";
+import type { Consequence, Plan } from "../api/types";
 import type { Change, Job } from "../changes/change";
 import type { Difference } from "../changes/differences";
 import { planOf } from "../changes/run";
@@ -105,6 +105,22 @@ function PlannedWork({ change, plan }: { change: Change; plan: Plan }) {
   );
 }
 
+/** What loses data or interrupts an instance. */
+function Consequences({ all }: { all: Consequence[] }) {
+  const serious = all.filter(({ action, loses_data }) => loses_data || action === "stop" || action === "restart");
+  if (serious.length === 0) return null;
+  return (
+    <ul aria-label="Consequences">
+      {serious.map(({ action, type, name, url, loses_data, to_trash }) => (
+        <li key={`${action} ${url}`}>
+          {capital(action)} {type.replaceAll("_", " ")} {name}
+          {loses_data && (to_trash ? ": its data is kept in the trash" : ": its data is lost for good")}
+        </li>
+      ))}
+    </ul>
+  );
+}
+
 export function ChangePlan({ change, plan, titled }: { change: Change; plan?: Plan; titled: boolean }) {
   return (
     <div class="plan">
@@ -112,7 +128,11 @@ export function ChangePlan({ change, plan, titled }: { change: Change; plan?: Pl
       {change.outcome && <p class="outcome">{change.outcome}</p>}
       {change.differences && <ul class="differences">{change.differences.map(DifferenceLine)}</ul>}
       {change.unplanned && <p>{change.unplanned}</p>}
+      {plan?.possible && <Consequences all={plan.consequences ?? []} />}
       {plan?.possible && <PlannedWork change={change} plan={plan} />}
+      {plan?.notes?.map((note) => (
+        <Notice key={note}>{note}</Notice>
+      ))}
       {plan && plan.at_restart.length > 0 && (
         <Notice tone="busy">At the next start only: {plan.at_restart.join(", ")}</Notice>
       )}

@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 import type { Job } from "../changes/change";
-import { keepInBackground, type Progress, Run } from "../changes/run";
+import { boundTo, keepInBackground, type Progress, Run } from "../changes/run";
 import { Copyable, Waiting } from "../widgets/basics";
 import { closeDialog, Dialog, openDialog } from "../widgets/dialog";
 import { Segments, TextField } from "../widgets/fields";
@@ -95,7 +95,9 @@ function useApplied({ onDone, onClose, result }: Proposal) {
     [],
   );
   const apply = async (jobs: Job[], plans: Plans) => {
-    const runs = jobs.map((job, at) => (refusalsOf(plans[at]).length === 0 ? new Run(job) : undefined));
+    const runs = jobs.map((job, at) =>
+      refusalsOf(plans[at]).length === 0 ? new Run(boundTo(job, plans[at])) : undefined,
+    );
     applied.value = { jobs, plans, runs };
     const ends = await Promise.all(runs.flatMap((run) => run?.ended ?? []));
     const [failed, here] = [ends.some(({ error }) => error), watched.current];

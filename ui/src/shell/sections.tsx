@@ -18,6 +18,7 @@ import {
   Server,
   Settings,
   Shapes,
+  Trash2,
   TriangleAlert,
   Waypoints,
 } from "lucide-preact";
@@ -42,6 +43,7 @@ import { AccessPage } from "../pages/server/access";
 import { ClusterPage, MemberPage } from "../pages/server/cluster";
 import { ReadersPage } from "../pages/server/readers";
 import { SettingsPage } from "../pages/server/settings";
+import { TrashPage } from "../pages/storage/trash";
 import { VolumePage, VolumesPage } from "../pages/storage/volumes";
 import { TopologyPage } from "../pages/topology/page";
 import { plural } from "../text/names";
@@ -70,6 +72,7 @@ const sections: Section[] = [
   { at: "topology", title: "Network topology", icon: Waypoints, key: "y", group: "Project" },
   { at: "volumes", title: "Volumes", icon: HardDrive, key: "v", group: "Project" },
   { at: "backups", title: "Backups", icon: Archive, key: "b", group: "Project" },
+  { at: "trash", title: "Trash", icon: Trash2, group: "Project" },
   {
     at: "timeline",
     title: "Timeline",
@@ -142,6 +145,7 @@ const pages: Record<string, (first: string | undefined, second: string | undefin
   images: (id) => (id ? <ImagePage key={id} fingerprint={id} /> : <ImagesPage />),
   volumes: (pool, name) =>
     pool && name ? <VolumePage key={`${pool}/${name}`} pool={pool} name={name} /> : <VolumesPage />,
+  trash: () => <TrashPage />,
   topology: () => <TopologyPage />,
   timeline: () => <TimelinePage />,
   operations: (id) => (id ? <OperationPage id={id} /> : <OperationsPage />),
