@@ -43,6 +43,8 @@ rest_reply call(host& at, const rest_call& request) {
     require(split_target(http), "The target " + request.target + " is malformed");
     if (!request.body.is_null()) http.body = dump_json(request.body);
     if (!request.idempotency_key.empty()) http.headers.emplace_back("Idempotency-Key", request.idempotency_key);
+    if (!request.plan.empty()) http.headers.emplace_back("X-Troupe-If-Plan", request.plan);
+    http.peer.is_unprivileged = request.is_unprivileged;
     server->unix_socket(std::move(http), responder::into(server->with->io, [=](const http_response& response) {
                           if (!server->has_crashed) *reply = reply_of(response);
                         }));

@@ -16,6 +16,8 @@ struct rest_call {
   json body = {};
   uint32_t uid = 0;
   std::string idempotency_key = {};
+  std::string plan = {};        // the digest that binds it
+  bool is_unprivileged = false; // it comes by the socket for users
 };
 
 struct rest_reply {

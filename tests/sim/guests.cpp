@@ -23,7 +23,10 @@ std::map<std::string, guest_history> guests_by_tag;
 // A member that was removed by force keeps its local instances, and so may the cluster if one has just moved.
 std::string tag_of(const std::string& key) {
   auto records = current_daemon().with->db.read();
-  auto spec = load<schema::InstanceSpec>(records, table::instances, in_project("default", key));
+  auto gap = key.find('_');
+  auto spec = load<schema::InstanceSpec>(
+      records, table::instances,
+      in_project(gap == std::string::npos ? "default" : key.substr(0, gap), key.substr(gap + 1)));
   require(spec.has_value(), "The guest " + key + " starts without a record");
   return spec->read([&](auto s) {
     return std::to_string(s.getId()) + (is_clustered(records) || view(s.getPool()) == shared_pool ? "" : " outside");

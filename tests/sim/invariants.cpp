@@ -9,8 +9,10 @@
 #include "actors/records/location.hpp"
 #include "actors/records/move_records.hpp"
 #include "actors/records/records.hpp"
+#include "actors/records/trash_records.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/volume_snapshots.hpp"
 #include "persist/origins.hpp"
 #include "tests/sim/ceph.hpp"
 #include "tests/sim/client.hpp"
@@ -113,25 +115,6 @@ void await_rest() {
   require(false, "The cluster stays busy: " + problem);
 }
 
-void check_volumes(const host& at, const std::string& pool) {
-  auto records = records_of(at);
-  auto driver = at.running->with->pools->find(pool);
-  auto found = driver->list().value();
-  auto expect = [&](const std::string& volume) {
-    require(std::erase(found, volume_named(volume)) == 1, "Lost data: " + at.name + " lacks " + pool + '/' + volume);
-    return driver->use(volume_named(volume)).value();
-  };
-  each_own_instance(records, "", [&](const std::string&, schema::InstanceSpec::Reader spec) {
-    if (view(spec.getPool()) != pool) return;
-    require_last_write(spec.getId(), expect(text(spec.getName())));
-    for (auto& taken : snapshots_of(records, "default", view(spec.getName()))) expect(volume_of(taken));
-  });
-  for (auto& key : keys_of(records, table::custom_volumes, in_project("default", pool)))
-    if (auto volume = own_volume(records, key)) expect(place_of(*volume).volume(content_of(*volume)));
-  for (auto& left : found)
-    require(false, "A volume leaks on " + at.name + ": " + pool + '/' + left.kind + '/' + left.name);
-}
-
 /// Each instance takes a change, and afterwards no guest runs.
 void stop_all_instances(host& at) {
   for (auto& key : keys_of(records_of(at), table::instances)) {
@@ -179,6 +162,29 @@ void check_kept_instances_run(const request_log& requests) {
 }
 
 } // namespace
+
+void check_volumes(const host& at, const std::string& pool) {
+  auto records = records_of(at);
+  auto driver = at.running->with->pools->find(pool);
+  auto found = driver->list().value();
+  auto expect = [&](const std::string& volume) {
+    require(std::erase(found, volume_named(volume)) == 1, "Lost data: " + at.name + " lacks " + pool + '/' + volume);
+    return driver->use(volume_named(volume)).value();
+  };
+  each_own_instance(records, "", [&](const std::string&, schema::InstanceSpec::Reader spec) {
+    if (view(spec.getPool()) != pool) return;
+    require_last_write(spec.getId(), expect(instance_key(text(spec.getProject()), text(spec.getName()))));
+    for (auto& taken : snapshots_of(records, view(spec.getProject()), view(spec.getName()))) expect(volume_of(taken));
+  });
+  for (auto& key : keys_of(records, table::custom_volumes))
+    if (auto volume = own_volume(records, key); volume && place_of(*volume).pool == pool) {
+      expect(place_of(*volume).volume(content_of(*volume)));
+      for (const auto& taken : snapshots_of(records, place_of(*volume))) expect(volume_of(taken));
+    }
+  for (const auto& volume : volumes_in_trash(records, pool)) expect(volume);
+  for (auto& left : found)
+    require(false, "A volume leaks on " + at.name + ": " + pool + '/' + left.kind + '/' + left.name);
+}
 
 void check_final_state(const request_log& requests) {
   await_rest();

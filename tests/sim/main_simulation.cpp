@@ -1,6 +1,7 @@
 #include "runtime/base/text.hpp"
 #include "runtime/limits.hpp"
 #include "runtime/log.hpp"
+#include "tests/sim/document_rounds.hpp"
 #include "tests/sim/faults.hpp"
 #include "tests/sim/invariants.hpp"
 #include "tests/sim/scripted_cases.hpp"
@@ -10,12 +11,13 @@
 #include <fstream>
 #include <openssl/rand.h>
 #include <sched.h>
+#include <set>
 #include <spdlog/sinks/base_sink.h>
 #include <sys/mount.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 
-// simulation SEED [--trace]: runs one seed. See docs/internals/simulation.md.
+// simulation SEED [--documents] [--trace]: runs one seed. See docs/internals/simulation.md.
 
 using namespace troupe;
 using namespace troupe::sim;
@@ -69,6 +71,11 @@ void follow_script() {
   std::printf("passed: %016lx script\n", hash_of_run());
 }
 
+void simulate_documents(uint64_t seed) {
+  auto succeeded = run_document_rounds(seed % 10 == 9);
+  std::printf("passed: %016lx%s\n", hash_of_run(), succeeded.c_str());
+}
+
 void simulate(uint64_t seed) {
   form_cluster();
   auto end = now() + 25s;
@@ -92,13 +99,17 @@ void simulate(uint64_t seed) {
 int main(int argc, char** argv) {
   std::setvbuf(stdout, nullptr, _IOLBF, 0);
   auto seed = parse_number<uint64_t>(argc > 1 ? argv[1] : "");
-  bool traces = argc == 3 && std::string_view{argv[2]} == "--trace";
-  require(seed && (argc == 2 || traces), "Usage: simulation SEED [--trace]");
+  std::set<std::string_view> options{argv + std::min(argc, 2), argv + argc};
+  bool traces = options.erase("--trace") > 0, has_documents = options.erase("--documents") > 0;
+  require(seed && options.empty(), "Usage: simulation SEED [--documents] [--trace]");
   isolate();
   log().sinks() = {std::make_shared<log_to_trace>()};
   log().set_level(spdlog::level::info);
   begin_world(*seed, traces);
   seed_openssl();
-  run_world([&] { *seed == 0 ? follow_script() : simulate(*seed); });
+  run_world([&] {
+    if (has_documents) return simulate_documents(*seed);
+    *seed == 0 ? follow_script() : simulate(*seed);
+  });
   _exit(0);
 }

@@ -31,15 +31,15 @@ def run(program: pathlib.Path, seed: int, *options: str) -> list[str]:
     return lines if lines and done.returncode in (0, 1) else [*lines, f"violation: the program ended with {done.returncode}"]
 
 
-def result_of(program: pathlib.Path, seed: int) -> str:
-    result = run(program, seed)[-1]
-    if seed % REPEAT_EVERY == 0 and run(program, seed)[-1] != result:
+def result_of(program: pathlib.Path, seed: int, *options: str) -> str:
+    result = run(program, seed, *options)[-1]
+    if seed % REPEAT_EVERY == 0 and run(program, seed, *options)[-1] != result:
         return "violation: a second run has another trace"
     return result
 
 
-def print_trace(program: pathlib.Path, seed: int) -> None:
-    lines = run(program, seed, "--trace")
+def print_trace(program: pathlib.Path, seed: int, *options: str) -> None:
+    lines = run(program, seed, "--trace", *options)
     path = program.parent.parent / "test-logs" / f"simulation-{seed}.trace"
     path.parent.mkdir(exist_ok=True)
     path.write_text("\n".join(lines) + "\n")
@@ -51,19 +51,20 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev sim", description=__doc__)
     parser.add_argument("--program", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
     parser.add_argument("--jobs", type=int, default=1)
+    parser.add_argument("--documents", dest="scenario", action="store_const", const=["--documents"], default=[], help="compare plans with their runs")
     parser.add_argument("seeds", type=seeds_in, nargs="?", default=range(201))
     options = parser.parse_args()
     failed = []
     succeeded: collections.Counter[str] = collections.Counter()
     with ThreadPoolExecutor(options.jobs) as pool:
-        for seed, result in zip(options.seeds, pool.map(lambda seed: result_of(options.program, seed), options.seeds)):
+        for seed, result in zip(options.seeds, pool.map(lambda seed: result_of(options.program, seed, *options.scenario), options.seeds)):
             if result.startswith("passed: "):
                 succeeded.update(result.split()[2:])
             else:
                 failed.append(seed)
                 print(f"seed {seed}: {result}", flush=True)
     for seed in options.seeds if len(options.seeds) == 1 else failed[:TRACES_MAX]:
-        print_trace(options.program, seed)
+        print_trace(options.program, seed, *options.scenario)
     points = sorted(word[1:] for word in succeeded if word.startswith("@"))
     print("\nCrashes at fault points:", ", ".join(f"{succeeded.pop('@' + point)} {point}" for point in points) or "none")
     print("\nRequests that succeeded:", ", ".join(f"{count} {verb}" for verb, count in succeeded.most_common()) or "none")
