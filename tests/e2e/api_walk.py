@@ -96,7 +96,8 @@ def walk_bus(session, arguments, handle, prefix="", above=()):
 
     `arguments` maps "Interface.method" to a list of parameters. Any other method gets USUAL_NAME, if it takes a name."""
     above = (*above, handle[0])
-    for method in session.methods(handle[0]):
+    common = next(each for each in session.interfaces() if session.name_of(each) == "Handle")
+    for method in (*session.methods(handle[0]), *session.methods(common)):
         usual = {field.name: USUAL_NAME for field in session.fields(method.params) if field.name in ("name", "backup")}
         for values in arguments.get(method.route, [usual] if method.reads else []):
             request = f"{prefix}{method.name}({json.dumps(values)[1:-1]})"

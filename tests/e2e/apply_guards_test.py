@@ -257,11 +257,17 @@ class ApplyGuards(RolesTest):
             self.prune({"name": "parent"})
             self.assertFalse(self.exists(url))
 
-    def test_a_second_file_is_refused(self):
-        self.apply(volumes("shop", "orders"))
-        files = "-f", self.file_of("one", volumes("shop", "orders")), "--file", self.file_of("two", volumes("shop"))
-        self.assertIn("only once", self.daemon.troupe("apply", *files, "--prune", "--yes", check=False).stderr)
-        self.assertTrue(self.exists(f"{VOLUMES}/orders"))
+    def test_a_prune_reads_all_files_or_none(self):
+        self.apply(volumes("shop", "orders", "stock"))
+        (self.folder / "site/sub").mkdir(parents=True)
+        files = "-f", self.file_of("site/one.yaml", volumes("shop", "orders")), "--file", self.file_of("site/sub/TWO.YML", volumes("shop", "stock"))
+        self.file_of("site/.one.yaml", volumes("other"))
+        for words in (files, ("-f", self.folder / "site"), (*files, "-f", self.folder / "site")):
+            self.assertIn("No changes", self.daemon.troupe("apply", *words, "--prune", "--yes").stdout)
+        for content, error in (("", "empty"), ("name: other", "differs"), ("a: [", "Line")):
+            files[3].write_text(content)
+            self.assertRegex(self.daemon.troupe("apply", "-f", self.folder / "site", "--prune", "--yes", check=False).stderr, f"TWO.YML: .*{error}")
+        self.assertTrue(self.exists(f"{VOLUMES}/orders") and self.exists(f"{VOLUMES}/stock"))
 
     def test_a_protection_that_was_set_by_hand_stays(self):
         name = self.daemon.name("kept")

@@ -44,7 +44,8 @@ def filled_fields(value, at=()):
 def settings_of(shown):
     """The fields of a GET and the keys of its config, without those that a server chooses."""
     fields = {name: value for name, value in shown.items() if name not in ("config", "expanded_config", "created_at", "last_used_at")}
-    return fields | {"used_by": sorted(shown.get("used_by") or [])} | {f"config {key}": value for key, value in shown["config"].items() if not key.startswith("volatile.")}
+    return fields | {"used_by": sorted(shown.get("used_by") or [])} | {f"config {key}": value for key, value in shown["config"].items()
+                                                                      if not key.startswith("volatile.") and not (key.startswith("features.") and value == "false")}
 
 
 class Generator:

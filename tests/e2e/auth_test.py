@@ -477,12 +477,13 @@ class BusAuthTest(RolesTest):
         tenant = Identity(self.folder, "bus-tenant")
         self.trust(tenant, restricted=True, projects=["default"])
         offers = lambda path, who=None: set(self.bus(f"{path}.offers", who=who)["methods"])
-        whole = {"Group.view", "Group.update", "Group.rename", "Group.delete", "Handle.restrict", "Handle.offers"}
+        common = {"Handle.restrict", "Handle.offers", "Handle.identify", "Handle.bind"}
+        whole = {"Group.view", "Group.update", "Group.rename", "Group.delete", *common}
         self.assertEqual(offers("auth.groups.get(plain)"), whole)
         self.assertEqual(offers("auth.groups.get(plain)", people["editors"]), whole - {"Group.delete"})
-        self.assertEqual(offers("auth.groups.get(plain)", people["viewers"]), {"Group.view", "Handle.restrict", "Handle.offers"})
-        self.assertEqual(offers("auth.groups.get(plain)", people["plain"]), {"Handle.restrict", "Handle.offers"})
-        self.assertEqual(offers("auth", tenant), {"Auth.certificates", "Handle.restrict", "Handle.offers"})
+        self.assertEqual(offers("auth.groups.get(plain)", people["viewers"]), {"Group.view", *common})
+        self.assertEqual(offers("auth.groups.get(plain)", people["plain"]), common)
+        self.assertEqual(offers("auth", tenant), {"Auth.certificates", *common})
         for who in (people["plain"], tenant):
             for path in ("auth.groups.get(plain).view", "auth.groups.get(plain).delete", "auth.identities.get(tls,plain).view"):
                 said = self.bus(path, who=who)

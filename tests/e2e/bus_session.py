@@ -10,7 +10,7 @@ from bus_frames import BOOTSTRAP, BUS, frame, word
 
 DESCRIBE, READS = 5, 0xD3A7C01BE5F64921  # a method and an annotation of messages/bus.capnp
 ABORT, CALL, RETURN, FINISH = 1, 2, 3, 4  # messages
-BOOL, UINT32, TEXT, LIST, STRUCT, INTERFACE = 1, 8, 12, 14, 16, 17  # types of fields
+BOOL, UINT32, TEXT, LIST, STRUCT, INTERFACE, GENERIC = 1, 8, 12, 14, 16, 17, 18  # types of fields
 MARKER, BOOKMARK = 1, 3  # deliveries
 Method = collections.namedtuple("Method", "route name interface ordinal reads params results")
 Field = collections.namedtuple("Field", "name type type_id offset case")
@@ -109,13 +109,13 @@ class BusSession:
         self.received, question = b"", next(self.questions)
         if any(field.type == INTERFACE and self.name_of(field.type_id) == "EventSink" for field in self.fields(method.params)):
             self.event_sinks.add(question)
-        payload = self._ask(question, handle, method.ordinal, self._build(method.params, arguments))
+        payload = self._ask(question, (method.interface, handle[1]), method.ordinal, self._build(method.params, arguments))
         if not payload:
             return False, self.received, []
         while question in self.event_sinks - self.caught_up:
             self._receive()
         numbers = [each.number("I", 4) for each in payload.child(1).structures()]
-        handles = [(field.type_id, numbers[payload.child(0).child(field.offset).words]) for field in self.fields(method.results) if numbers and field.type == INTERFACE]
+        handles = [(field.type_id, numbers[payload.child(0).child(field.offset).words]) for field in self.fields(method.results) if numbers and field.type in (INTERFACE, GENERIC)]
         return True, self.received, handles
 
     def _build(self, type_id, values):

@@ -90,7 +90,7 @@ class BusTest(DaemonTest):
         whole, reader, blind = map(set, got["offers"])
         self.assertLess({"Instance.start", "Instance.exec", "Instance.view"}, whole)
         self.assertEqual(reader & {"Instance.start", "Instance.exec", "Instance.view"}, {"Instance.view"})
-        self.assertEqual(blind, {"Handle.restrict", "Handle.offers"})
+        self.assertEqual(blind, {"Handle.restrict", "Handle.offers", "Handle.bind"})
         self.assertIn("invalid: There is no verb", got["unknown"])
         self.assertIn("invalid: The expiry is in the past", got["late"])
 

@@ -197,6 +197,43 @@ class DriverCases(Api):
         self.assert_disks(f"{INSTANCES}/{restored[vm]}", disk)
         self.daemon.delete(container)
 
+    def restore_from_trash(self, name, **body):
+        entry = eventually(lambda: next((one for one in self.daemon.get("/1.0/trash?recursion=1") if one["name"] == name and one["size"] >= 0), None), "its size")
+        self.must("POST", f"/1.0/trash/{entry['id']}/restore", body)
+
+    def test_what_was_pruned_comes_back_from_the_trash(self):
+        container, files, disks = self.history("one", "two", "now"), self.volume(), {"disk": disk_content(1), "old": disk_content(2)}
+        vm = self.vm_with(**disks)
+        self.attach(container, files)
+        self.daemon.turn("start", container)
+        self.daemon.exec(container, "sh", "-c", "head -c 300000 /dev/urandom | tee /root/random >/data/random")
+        self.must("POST", f"{VOLUMES}/{files}/snapshots", {"name": "first"})
+        hashes = self.daemon.exec(container, "sha256sum", "/root/random", "/data/random").stdout
+        document = {"name": container, "instances": [{"name": container}, {"name": vm}], "storage_volumes": [{"name": files, "pool": "default"}]}
+        self.must("POST", "/1.0/apply", {"document": document})
+        self.must("POST", "/1.0/apply", {"document": {"name": container}, "prune": True})
+        self.must("POST", VOLUMES, {"name": files})  # a successor of the name comes and goes
+        self.must("DELETE", f"{VOLUMES}/{files}")
+        self.daemon.stop(signal.SIGKILL)
+        self.daemon.start()
+        for name in (files, container, vm):
+            self.restore_from_trash(name)
+        self.must("PUT", f"{VOLUMES}/{files}", {"restore": "first"})
+        self.daemon.turn("start", container)
+        self.assertEqual(self.daemon.exec(container, "sha256sum", "/root/random", "/data/random").stdout, hashes)
+        self.daemon.turn("stop", container, force=True)
+        self.assert_history(container, "one", "two", "now")
+        self.assert_disks(f"{INSTANCES}/{vm}", **disks)
+        self.daemon.delete(container)
+
+    def test_the_trash_keeps_what_a_restore_overwrites(self):
+        name = self.history("one", "two", "now")
+        self.must("PUT", f"{INSTANCES}/{name}?trash=true", {"restore": "one"})
+        self.assertEqual(self.read(name), "one")
+        self.restore_from_trash(name)
+        self.daemon.troupe("trash", "empty", "--yes")
+        self.assert_history(name, "one", "two", "now")
+
     def test_a_container_runs_and_outlives_the_daemon(self):
         name = self.create(start=True)
         self.assertEqual(self.daemon.exec(name, "sh", "-c", "echo one >/root/file; stat -c %u:%g /bin/sh /root/file").stdout.split(), ["0:0", "0:0"])

@@ -71,6 +71,15 @@ class Revert(DaemonTest):
                 for left in (url, url + "-away"):
                     self.daemon.outcome("DELETE", left)
 
+    def test_a_revert_follows_a_rename(self):
+        must(self.daemon, "POST", "/1.0/profiles", {"name": "before", "description": "first"})
+        must(self.daemon, "PATCH", "/1.0/profiles/before", {"description": "second"})
+        must(self.daemon, "POST", "/1.0/profiles/before", {"name": "after"})
+        self.addCleanup(must, self.daemon, "DELETE", "/1.0/profiles/after")
+        self.revert(self.last("profile-updated"))
+        self.assertIn("/1.0/profiles/after now", self.revert(self.last("profile-created")).stderr)
+        self.assertEqual(self.daemon.get("/1.0/profiles/after")["description"], "first")
+
     def test_children_are_neither_deleted_nor_omitted_silently(self):
         zone = "/1.0/network-zones/a.test"
         must(self.daemon, "POST", "/1.0/network-zones", {"name": "a.test"})

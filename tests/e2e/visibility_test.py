@@ -106,6 +106,8 @@ class Visibility(DaemonTest):
         for project in ("default", "other", HIDDEN):
             cls.fill(project, lambda kind: "one")
         cls.fill(HIDDEN, lambda kind: f"zzname{kind}")
+        cls.create(VOLUMES, "zznametrash", HIDDEN)
+        cls.must("DELETE", f"{cls.created.pop()}&trash=true")
 
     @classmethod
     def fill(cls, project, name_of):
@@ -194,6 +196,8 @@ class Visibility(DaemonTest):
         updates = [each["cursor"] for each in history if each["metadata"]["action"].endswith("-updated")]
         tenant = [cls.identities["zznametenant"].fingerprint]
         cls.names = {
+            "trash": [each["id"] for each in cls.daemon.get("/1.0/trash?recursion=1&all-projects=true")],
+            "ids": [each["id"] for each in cls.daemon.get(f"/1.0/ids?project={HIDDEN}")],
             "networks": [cls.daemon.bridge], "storage-pools": ["default"], "projects": ["default", "other", HIDDEN], "profiles": ["one", "default"],
             "volumes": ["custom", "container"], "storage-volumes": ["custom"], "images": sorted(set(cls.images)), "network-zones": ["one", "zznamezone"], "sinks": list(cls.sinks),
             "certificates": tenant, "{method}": tenant, "identities": ["tls"], "operations": cls.operations[:1], "history": updates,
@@ -296,9 +300,12 @@ class Visibility(DaemonTest):
             return [{field: value, **more} for value in values]
         names, projects = self.names, [project, HIDDEN]
         entities = [("profile", "one"), ("network", self.daemon.bridge), ("network-zone", "one"), ("project", HIDDEN), ("instance", "one")]
+        entities += [("id", each) for each in names["ids"]]
         return {
             "Bus.project": each("name", projects), "Bus.metrics": each("project", ["", *projects]), "Bus.sink": each("name", names["sinks"]),
             "Bus.warning": each("id", names["warnings"]), "Bus.exportDocument": [*each("project", projects), {"project": project, "allProjects": True}],
+            "Bus.trashEntry": each("id", names["trash"]), "Bus.locate": each("id", names["ids"]), "Bus.documents": each("project", projects),
+            **{route: [*each("project", projects), {"project": project, "allProjects": True}] for route in ("Bus.trash", "Bus.ids")},
             "Bus.planApply": each("request", each("document", map(json.dumps, self.documents()), prune=True), project=project),
             "Bus.planRevert": each("event", names["history"], project=project), "Operations.get": each("id", self.finished_updates),
             "Networks.get": each("name", names["networks"]), "NetworkZones.get": each("name", names["network-zones"]),

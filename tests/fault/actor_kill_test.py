@@ -21,7 +21,7 @@ from troupe_e2e import DaemonTest, eventually  # noqa: E402
 
 SETTLE_SECONDS = 20       # bounds the wait for what goes on behind a finished operation
 RESTARTS_AT_ONCE = 3      # a supervisor takes no more within ten seconds; then the test goes on with a new daemon
-KNOWN = {"acme", "apply", "backups", "usage", "store", "parts", "events", "pools", "archives", "networks", "ovn", "images", "resources", "server", "scheduler", "instances",
+KNOWN = {"acme", "apply", "backups", "usage", "trash", "store", "parts", "events", "pools", "archives", "networks", "ovn", "images", "resources", "server", "scheduler", "instances",
          "operations", "members", "news", "follower", "moves", "lease", "cloud", "sinks", "certificates", "identities", "doors",
          "rest_door", "bus_door", "pool", "network", "instance", "operation", "sink"}
 HAVE_A_PARENT = {"pool", "network", "instance", "operation", "sink"}  # of their own, which does not count

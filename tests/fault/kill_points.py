@@ -43,7 +43,7 @@ class KillPoints:
     def plan_of(self, case):
         if case.plan:
             return case.plan
-        status, envelope = self.daemon.request(case.method, case.path + "?plan=true", case.body, case.headers)
+        status, envelope = self.daemon.request(case.method, case.path + ("&" if "?" in case.path else "?") + "plan=true", case.body, case.headers)
         self.assertEqual(status, 200, envelope)
         return envelope["metadata"]
 

@@ -87,7 +87,8 @@ class SagaKillTest(KillPoints, DaemonTest):
         "backup.create": ["create_backup"], "backup.rename": ["rename_backup"], "backup.delete": ["delete_backup"],
         "snapshot.create": ["create_snapshot", "snapshot_with_volume"], "snapshot.update": ["update_snapshot"], "snapshot.rename": ["rename_snapshot"],
         "snapshot.delete": ["delete_snapshot"], "snapshot.prune": ["prune_snapshots"],
-        "instance.update": ["update_instance", "update_running"], "instance.delete": ["delete_instance"],
+        "instance.update": ["update_instance", "update_running"], "instance.delete": ["delete_instance", "trash_instance"],
+        "instance.undelete": ["undelete_instance"], "volume.undelete": ["undelete_volume"], "trash.delete": ["delete_from_trash"],
         "image.import": ["import_unified", "import_split"], "image.delete": ["delete_image", "delete_unpacked_image"],
         "image.copy": ["copy_image"], "image.refresh": ["refresh_image"],
         "image.update": ["update_image"], "image.alias": ["create_alias"],
@@ -97,7 +98,7 @@ class SagaKillTest(KillPoints, DaemonTest):
         "pool.recover": ["recover_pool"], "instance.recover": ["recover_instance"], "volume.recover": ["recover_volume"],
         "volume.create": ["create_volume", "copy_volume", "copy_volume_with_snapshots", "download_iso"], "volume.update": ["update_volume"],
         "volume.move": ["rename_volume", "move_volume", "rename_volume_in_use"], "volume.refresh": ["refresh_volume"],
-        "volume.delete": ["delete_volume"], "volume.restore": ["restore_volume"],
+        "volume.delete": ["delete_volume", "trash_volume"], "volume.restore": ["restore_volume", "restore_volume_with_trash"],
         "volume.backup.create": ["back_up_volume"], "volume.backup.rename": ["rename_volume_backup"], "volume.backup.delete": ["delete_volume_backup"],
         "volume.import": ["import_volume"],
         "volume.snapshot.create": ["snapshot_volume"], "volume.snapshot.rename": ["rename_volume_snapshot"],
@@ -558,6 +559,48 @@ class SagaKillTest(KillPoints, DaemonTest):
         name = self.instance()
         return Case("DELETE", f"/1.0/instances/{name}", None, lambda: self.status(name) is None)
 
+    def trash_entry(self, name):
+        return next((f"/1.0/trash/{one['id']}" for one in self.daemon.get("/1.0/trash?recursion=1") if one["name"] == name), None)
+
+    def trashing(self, path):
+        return Case("DELETE", f"{path}?trash=true", None, lambda: self.trash_entry(path.split("/")[-1]) is not None)
+
+    def trash_instance(self):
+        name = self.instance()
+        self.snapshot(name)
+        return self.trashing(f"/1.0/instances/{name}")
+
+    def trash_volume(self):
+        return self.trashing(f"{self.volumes('default')}/{self.volume_with_snapshot()}")
+
+    def trashed(self, case):
+        """The URLs of the resource and of its entry."""
+        self.must("DELETE", case.path)
+        path = case.path.split("?")[0]
+        return path, self.trash_entry(path.split("/")[-1])
+
+    def undeletion(self, path, entry):
+        return Case("POST", f"{entry}/restore", {}, self.there_is(f"{path}/snapshots/one"))
+
+    def undelete_instance(self):
+        return self.undeletion(*self.trashed(self.trash_instance()))
+
+    def undelete_volume(self):
+        return self.undeletion(*self.trashed(self.trash_volume()))
+
+    def delete_from_trash(self):
+        _, entry = self.trashed(self.trash_instance())
+        return Case("DELETE", entry, None, lambda: self.found(entry) is None)
+
+    def restore_volume_with_trash(self):
+        case = self.restore_volume()
+        name = case.path.split("/")[-1]
+
+        def is_kept():
+            entry = self.trash_entry(name)
+            return entry is not None and any(self.daemon.dir.glob(f"storage-pools/default/custom/*{entry.split('/')[-1]}/later"))
+        return Case("PUT", f"{case.path}?trash=true", case.body, lambda: case.there() and is_kept())
+
     def images(self):
         return {i["fingerprint"] for i in self.daemon.get("/1.0/images?recursion=1")}
 
@@ -864,7 +907,7 @@ class SagaKillTest(KillPoints, DaemonTest):
         known = set(self.daemon.get("/internal/faults")["sagas"]) - {"instance.arrive", "instance.depart", "instance.takeover"}  # the tests of clusters have several daemons for them
         known.remove("backup.store")  # in backup_kill_test.py
         derived = {f"{kind['type']}.{verb}" for kind in self.daemon.get("/1.0/metadata/resources") for verb in ("create", "update", "rename", "delete")}
-        self.assertEqual(known - derived - {"apply.document", "apply.revert"}, set(self.CASES) - derived, "each saga has a case here, in resource_contract_test.py or in apply_kill_test.py")
+        self.assertEqual(known - derived - {"apply.document", "apply.revert", "apply.release"}, set(self.CASES) - derived, "each saga has a case here, in resource_contract_test.py or in apply_kill_test.py")
         report = []
         for kind, cases in list(self.CASES.items())[PART - 1::PARTS]:
             if ONLY and kind not in ONLY:
@@ -882,6 +925,8 @@ class SagaKillTest(KillPoints, DaemonTest):
         """The instances that the cases made."""
         for url in self.daemon.get("/1.0/instances"):
             self.daemon.outcome("PUT", f"{url}/state", {"action": "stop", "force": True})
+            self.must("DELETE", url)
+        for url in self.daemon.get("/1.0/trash"):
             self.must("DELETE", url)
 
 

@@ -1,0 +1,189 @@
+"""What the trash keeps, who reaches it, and when it gives way. driver_cases.py restores data on each driver."""
+
+import json
+import shutil
+import unittest
+
+from driver_cases import INSTANCES, MIB, VOLUMES, Api
+from https_e2e import HttpsTest
+from identities import Identity
+from troupe_e2e import eventually, run
+
+
+class Trash(Api, HttpsTest):
+    driver = "dir"
+
+    def tearDown(self):
+        self.daemon.troupe("project", "set", "default", "trash.mode=", "trash.expiry=")
+        self.daemon.troupe("trash", "empty", "--all-projects", "--yes")
+        super().tearDown()
+
+    def entries(self):
+        return self.daemon.get("/1.0/trash?recursion=1&all-projects=true")
+
+    def names(self):
+        return [one["name"] for one in self.entries()]
+
+    def error_of(self, *words):
+        done = self.daemon.troupe(*words, check=False)
+        self.assertNotEqual(done.returncode, 0)
+        return done.stderr
+
+    def discard_volume(self, name, project="default", **config):
+        self.must("POST", f"{VOLUMES}?project={project}", {"name": name, "content_type": "block", "config": {"size": "8MiB", **config}})
+        self.must("DELETE", f"{VOLUMES}/{name}?project={project}&trash=true")
+
+    def await_deletion(self, left, reason):
+        eventually(lambda: self.names() == left and "running" not in self.daemon.get("/1.0/operations?all-projects=true"), "the deletion")
+        events = [one["metadata"] for one in self.daemon.get("/1.0/events/history?type=lifecycle&all-projects=true")]
+        self.assertEqual([one["context"]["reason"] for one in events if one["action"] == "trash-entry-deleted"][-1], reason)
+
+    def test_an_explicit_deletion_is_kept_only_on_request(self):
+        self.daemon.lxc("delete", self.create())
+        self.assertEqual(self.names(), [])
+        self.daemon.troupe("project", "set", "default", "trash.mode=all")
+        name = self.history("one", "first")
+        self.must("POST", f"{INSTANCES}/{name}/backups", {"name": "b"})
+        backup, identity = self.daemon.request("GET", f"{INSTANCES}/{name}/backups/b/export"), self.daemon.troupe("id", name, "-f", "csv", "-c", "i").stdout
+        self.daemon.lxc("delete", name)
+        self.daemon.lxc("init", "busybox", name)
+        self.assertIn("already exists", self.error_of("trash", "restore", name))
+        self.daemon.lxc("delete", name)
+        self.assertIn("Several entries", self.error_of("trash", "restore", name))
+        self.assertIn("not answered", self.error_of("trash", "empty"))
+        self.assertIn("not in the trash", self.error_of("trash", "empty", "", "--yes"))
+        back = self.fresh("back")
+        self.daemon.troupe("trash", "restore", self.entries()[0]["id"][-8:], back)
+        self.assertEqual(self.daemon.request("GET", f"{INSTANCES}/{back}/backups/b/export"), backup)
+        self.assertEqual(self.daemon.troupe("id", back, "-f", "csv", "-c", "i").stdout, identity)
+        self.assert_history(back, "one", "first")
+
+    def test_nothing_is_deleted_if_the_trash_cannot_take_it(self):
+        name = self.history("one", "now", start=True, ephemeral=True)
+        self.assertIn("ephemeral", self.error_of("delete", "-f", "--trash", name))
+        self.assertIn("Only instances", self.error_of("delete", "--trash", f"{name}/one"))
+        self.daemon.troupe("project", "set", "default", "trash.expiry=0d")
+        self.assertIn("trash.expiry", self.error_of("restore", "--trash", name, "one"))
+        self.assertEqual(self.read(name), "now")
+
+    def test_overwritten_data_follows_its_resource_and_not_the_name(self):
+        name, renamed = self.history("orders"), self.fresh("r")
+        self.daemon.troupe("rebuild", "busybox", name, "--trash")
+        self.write(name, "rebuilt")
+        self.must("POST", f"{INSTANCES}/{name}", {"name": renamed})
+        self.daemon.lxc("init", "busybox", name)
+        self.write(name, "successor")
+        self.daemon.troupe("trash", "restore", name)
+        beside = self.fresh("b")
+        self.daemon.troupe("bus", "call", f"trashEntry({self.entries()[0]['id']}).restore", json.dumps({"name": beside}), "--wait")
+        self.assertEqual([self.read(one) for one in (renamed, name, beside)], ["orders", "successor", "rebuilt"])
+
+    def test_an_instance_comes_back_without_what_is_gone(self):
+        name, volume = self.history("orders"), self.volume()
+        self.must("POST", "/1.0/profiles", {"name": "gone"})
+        self.must("PATCH", f"{INSTANCES}/{name}", {"profiles": ["gone"]})
+        self.attach(name, volume)
+        for url in (f"{INSTANCES}/{name}?trash=true", "/1.0/profiles/gone", f"{VOLUMES}/{volume}"):
+            self.must("DELETE", url)
+        self.assertIn("gone", self.error_of("trash", "restore", name))
+        self.must("POST", VOLUMES, {"name": volume})
+        self.assertIn("another volume", self.error_of("trash", "restore", name, "--no-profiles"))
+        self.daemon.troupe("trash", "restore", name, "--no-profiles", "--device", "data,type=none")
+        self.assertEqual(self.read(name), "orders")
+
+    def test_a_protected_volume_stays(self):
+        name = self.volume(**{"security.protection.delete": "true"})
+        self.must("POST", "/1.0/apply", {"document": {"name": "shop", "storage_volumes": [{"name": name, "pool": "default"}]}})
+        for request in (("DELETE", f"{VOLUMES}/{name}"), ("POST", "/1.0/apply", {"document": {"name": "shop"}, "prune": True})):
+            self.assertIn("protected", self.refusal(*request))
+        self.daemon.troupe("storage", "volume", "unset", "default", name, "security.protection.delete")
+
+    def test_an_entry_expires(self):
+        self.discard_volume("long")
+        self.daemon.troupe("project", "set", "default", "trash.expiry=1S")
+        self.discard_volume("short")
+        self.await_deletion(["long"], "expired")
+        self.assertEqual(len(list(self.daemon.dir.glob("storage-pools/default/*/*trash-*/"))), 1)
+
+    def test_it_cannot_be_used_to_pass_a_quota(self):
+        self.must("POST", "/1.0/projects", {"name": "small", "config": {"limits.disk": "20MiB"}})
+        for name in ("a", "b", "c"):
+            self.discard_volume(name, "small")
+        self.await_deletion(["b", "c"], "quota")
+
+    def test_it_gives_way_to_a_full_pool(self):
+        disk = self.folder / "disk"
+        disk.mkdir()
+        run("mount", "-t", "tmpfs", "-o", "size=40m", "tmpfs", disk)
+        self.addCleanup(run, "umount", "-l", disk)
+        self.must("POST", "/1.0/storage-pools", {"name": "small", "driver": "dir", "config": {"source": str(disk)}})
+        self.addCleanup(self.must, "DELETE", "/1.0/storage-pools/small")
+        for name in ("old", "new", "live"):
+            self.daemon.troupe("storage", "volume", "create", "small", name)
+            (disk / f"custom/default_{name}/data").write_bytes(b"x" * 10 * MIB)
+        self.addCleanup(self.daemon.troupe, "storage", "volume", "delete", "small", "live")
+        self.daemon.troupe("storage", "volume", "delete", "small", "old", "new", "--trash")
+        eventually(lambda: [one["size"] // MIB for one in self.entries()] == [10, 10], "the sizes")
+        (disk / "custom/default_live/more").write_bytes(b"x" * 7 * MIB)
+        self.await_deletion(["new"], "pool full")
+        self.assertIn("old", self.warnings("small")["Trash was emptied before its expiry"])
+        self.daemon.troupe("trash", "empty", "--yes")
+        eventually(lambda: shutil.disk_usage(disk).used < 18 * MIB, "its space")
+        (disk / "custom/default_live/more").write_bytes(b"x" * 27 * MIB)
+        self.assertIn("too full", self.error_of("storage", "volume", "delete", "small", "live", "--trash"))
+        self.must("POST", "/1.0/apply", {"document": {"name": "full", "storage_volumes": [{"name": "live", "pool": "small"}]}})
+        self.assertRegex(self.daemon.troupe("apply", "diff", "--prune", "-f", "-", stdin="name: full").stdout, "with its data\nNote: .* nearly full")
+
+    def test_a_restore_repairs_a_lost_volume_and_keeps_its_label(self):
+        name, pool = self.volume(), self.daemon.dir / "storage-pools/default"
+        data, label = pool / f"custom/default_{name}/data", pool / f".labels/custom/default_{name}"
+        data.write_text("orders")
+        self.must("POST", f"{VOLUMES}/{name}/snapshots", {"name": "one"})
+        eventually(label.exists, "its label")
+        shutil.rmtree(data.parent)
+        self.assertIn("without the trash", self.refusal("DELETE", f"{VOLUMES}/{name}?trash=true"))
+        for _ in range(2):
+            self.must("PUT", f"{VOLUMES}/{name}?trash=true", {"restore": "one"})
+            self.assertEqual(data.read_text(), "orders")
+            eventually(label.exists, "its label")
+
+    def test_an_entry_of_a_restored_database_spares_the_snapshots_of_a_live_instance(self):
+        name, database = self.history("one", "now"), self.daemon.dir / "database"
+        self.daemon.troupe("delete", name, "--trash")
+        self.daemon.stop()
+        run("cp", "-a", database, self.folder / "database")
+        self.daemon.start()
+        self.daemon.troupe("trash", "restore", name)
+        labels = self.daemon.dir / "storage-pools/default/.labels"
+        eventually(lambda: len(run("grep", "-rlE", f"(of|name): .*{name}", labels, check=False).stdout.split()) == 2, "its labels")
+        self.daemon.stop()
+        shutil.rmtree(database)
+        (self.folder / "database").rename(database)
+        self.daemon.start()
+        self.daemon.troupe("recover", "--auto")
+        self.daemon.troupe("trash", "empty", "--yes")
+        self.assert_history(name, "one", "now")
+
+    def test_a_tenant_reaches_only_its_own_entries(self):
+        self.must("POST", "/1.0/projects", {"name": "shop"})
+        self.discard_volume("former", "shop")
+        self.must("DELETE", "/1.0/projects/shop")
+        self.must("POST", "/1.0/projects", {"name": "shop"})
+        self.discard_volume("foreign")
+        self.discard_volume("own", "shop")
+        who = Identity(self.folder, "tenant")
+        self.trust(who, restricted=True, projects=["shop"])
+        *others, own = (f"/1.0/trash/{one['id']}" for one in self.entries())
+        self.assertEqual(self.call("GET", "/1.0/trash?project=shop", None, who)[1]["metadata"], [own])
+        for url in others:
+            for method, below, body in (("GET", "", None), ("DELETE", "", None), ("POST", "/restore", {"project": "shop"})):
+                self.assertEqual(self.call(method, f"{url}{below}?project=shop", body, who)[0], 404)
+        self.assertEqual(self.call("POST", f"{own}/restore?project=shop", {"project": "default"}, who)[0], 403)
+        self.assertEqual(self.call("DELETE", f"{own}?project=shop", None, who)[0], 202)
+        self.daemon.troupe("trash", "restore", "former", "--all-projects", "--target-project", "default")
+        self.must("DELETE", f"{VOLUMES}/former")
+        self.await_deletion(["foreign"], "requested")
+
+
+if __name__ == "__main__":
+    unittest.main()
