@@ -7,6 +7,8 @@
 #include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 
+#include <nlohmann/json.hpp>
+
 namespace troupe {
 namespace {
 

@@ -17,6 +17,7 @@
 #include "actors/storage/volume_plans.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "actors/storage/volume_transfer.hpp"
+#include "messages/config_key.hpp"
 #include "runtime/base/text.hpp"
 
 #include <caf/event_based_actor.hpp>

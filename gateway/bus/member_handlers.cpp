@@ -24,6 +24,8 @@
 #include "persist/origins.hpp"
 #include "persist/replication/log.hpp"
 
+#include <nlohmann/json.hpp>
+
 namespace troupe::on_bus {
 namespace {
 

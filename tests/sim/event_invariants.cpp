@@ -2,6 +2,7 @@
 
 #include "actors/records/records.hpp"
 #include "actors/records/volume_records.hpp"
+#include "messages/config_key.hpp"
 #include "runtime/base/text.hpp"
 #include "tests/sim/faults.hpp"
 #include "tests/sim/restic.hpp"
