@@ -5,6 +5,7 @@
 #include "actors/records/versioned_ids.hpp"
 #include "runtime/base/uuid.hpp"
 #include "runtime/log.hpp"
+#include "runtime/test_points.hpp"
 
 #include <map>
 #include <set>
@@ -139,6 +140,7 @@ std::optional<batch> next_id_migration(const snapshot& records) {
 }
 
 outcome<void> migrate_ids(store& db) {
+  if (fails_at_point("member/format")) return {};
   for (auto part = next_id_migration(db.read()); part; part = next_id_migration(db.read()))
     if (auto done = db.commit({&*part, 1}); !done.front()) return tl::unexpected{done.front().error()};
   return {};

@@ -30,11 +30,20 @@ class ReleasedTest(unittest.TestCase):
                     daemon.start()
                     before = json.loads((DATA / archive.name.replace(".tar.zst", ".json")).read_text())
                     self.assertEqual(missing(before, shown(daemon)), [])
+                    self.ids_and_trash_work(daemon)
                     self.container_works(daemon)
                     self.machine_goes_on(daemon)
                 finally:
                     problems = daemon.close()
                 self.assertEqual(problems, [])
+
+    def ids_and_trash_work(self, daemon):
+        web = daemon.name("web")
+        ids = {one["id"]: one["url"] for one in daemon.get("/1.0/ids")}
+        self.assertLessEqual({*daemon.get("/1.0/instances"), *daemon.get("/1.0/profiles"), *daemon.get(f"/1.0/instances/{web}/snapshots")}, set(ids.values()))
+        daemon.troupe("delete", web, "--trash")
+        daemon.troupe("trash", "restore", web)
+        self.assertEqual({one["id"]: one["url"] for one in daemon.get("/1.0/ids")}, ids)
 
     def container_works(self, daemon):
         web = daemon.name("web")
