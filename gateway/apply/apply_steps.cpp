@@ -6,6 +6,7 @@
 #include "actors/records/members.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "gateway/apply/applied_record.hpp"
+#include "gateway/apply/change_effects.hpp"
 #include "gateway/apply/resource_actions.hpp"
 #include "gateway/apply/resource_trail.hpp"
 #include "gateway/cluster/member_headers.hpp"
@@ -304,11 +305,12 @@ private:
     auto event = own_event();
     if (!event && journal_->result != "done") return {};
     auto session = session_.with_all_permissions();
-    const auto& change = journal_->changes.front();
+    auto change = journal_->changes.front();
     uint64_t number = event ? event->read([](auto e) { return e.getSeq(); }) : 0;
     if (event && change.action == "create" && change.of.has_data() && !is_late() &&
         !TRY(has_all_uses(change.of, event->read([](auto e) { return e.getOrigin(); }))))
       return leave_in_place(change.of, "It was not deleted, because it may have been used on a member that is lost");
+    change.digest = digest_of_deletion(session.with.db.read(), change); // a snapshot may come after the next check
     if (auto why = reason_to_keep(change, std::max(number, journal_->since)); !why.empty())
       return leave_in_place(change.of, why);
     if (change.action == "update") return take_back_update(session, change, number);

@@ -3,6 +3,7 @@
 #include "actors/instances/instance.hpp"
 #include "actors/messaging/pool_drivers.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/trash_plans.hpp"
@@ -111,6 +112,12 @@ outcome<void> check_same_effects(const snapshot& records, const planned_change& 
   auto of = deletion.digest.empty() ? std::nullopt : record_of_ref(records, deletion.of);
   if (!of || digest_of(consequences_of_deletion(records, *of, deletion.to_trash)) == deletion.digest) return {};
   return fail(fault::precondition, "It was kept, because its snapshots or backups have changed since the plan");
+}
+
+std::string digest_of_deletion(const snapshot& records, const planned_change& one) {
+  auto of = has_ids(records) && has_word("instance storage_volume", one.of.type) ? record_of_ref(records, one.of)
+                                                                                 : std::nullopt;
+  return of ? digest_of(consequences_of_deletion(records, *of, one.to_trash)) : "";
 }
 
 } // namespace troupe
