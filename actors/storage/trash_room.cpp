@@ -1,7 +1,5 @@
 #include "actors/storage/trash_room.hpp"
 
-#include "messages/try.hpp"
-
 #include <algorithm>
 
 namespace troupe {
@@ -12,7 +10,8 @@ uint64_t missing_reserve(const pool_space& space) {
 }
 
 outcome<void> check_trash_room(storage_driver& driver) {
-  if (missing_reserve(TRY(driver.space())) == 0) return {};
+  // Ceph has no figures for a new pool, or without its manager. No entry gives way then.
+  if (auto space = driver.space(); !space || missing_reserve(*space) == 0) return {};
   return fail(fault::wrong_state,
               "The storage pool is too full to keep data in the trash; free some space, or do without the trash");
 }
