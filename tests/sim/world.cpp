@@ -30,7 +30,11 @@ struct world_state {
 };
 world_state* world = nullptr;
 
-void mix(uint64_t value) { world->hash = (world->hash ^ value) * 1099511628211; }
+// The hash covers each note, frame and random choice with its time. Each message draws its latency.
+uint64_t mix(uint64_t value) {
+  for (auto part : {value, static_cast<uint64_t>(now().count())}) world->hash = (world->hash ^ part) * 1099511628211;
+  return value;
+}
 
 void run_next_task() {
   constexpr uint64_t tasks_max = 3'000'000;
@@ -41,7 +45,6 @@ void run_next_task() {
   if (task.in && task.in->has_crashed) return world->dropped.push_back(std::move(task));
   if (task.in && task.in->paused_until > now())
     return void(world->queue.emplace(task.in->paused_until, std::move(task)));
-  mix(now().count());
   world->current = task.in;
   task.in ? task.in->run(task.run) : task.run();
 }
@@ -90,7 +93,7 @@ bool wait_until(const std::function<bool()>& holds, duration timeout) {
   return true;
 }
 
-uint64_t random_below(uint64_t limit) { return world->random() % limit; }
+uint64_t random_below(uint64_t limit) { return mix(world->random() % limit); }
 duration random_time(duration most) { return duration{random_below(most.count())}; }
 duration latency(duration usual, duration rare) { return random_time(one_in(world->rarity) ? rare : usual); }
 
