@@ -22,7 +22,7 @@ consequences consequences_of(const snapshot& records, const saga& plan);
 /// Of an existing resource, with its snapshots and backups.
 consequences consequences_of_deletion(const snapshot& records, const record_key& of, bool to_trash);
 
-/// It depends neither on their order nor on the names of new resources, which the server may choose anew.
+/// It depends neither on their order nor on the names of new resources, which the server may choose at random.
 std::string digest_of(const consequences& all);
 /// fault::precondition if the caller has confirmed other ones.
 outcome<void> check_confirmed(const header& head, const consequences& all);

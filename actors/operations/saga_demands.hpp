@@ -7,7 +7,7 @@ namespace troupe {
 /// Checks the demands of the saga's request. The result checks its ID and version again at the commit.
 outcome<std::shared_ptr<const saga>> bind_to_demands(const snapshot& records, const std::shared_ptr<const saga>& plan);
 
-/// The same for work that is no saga. Whoever can plan such work has removed a dry run or a confirmed plan before.
+/// The same for jobs. A caller that can plan its job clears the dry run flag and the digest first.
 outcome<void> check_live_demands(const snapshot& records, const header& head);
 
 /// Whether the saga's commit would be accepted now, by the checks that it has to pass then.

@@ -18,7 +18,7 @@ outcome<void> keep_in_trash(const services& with, saga& plan);
 /// Adds the end of the entry and of its data. `reason` is for the event.
 void add_trash_deletion(saga& plan, const snapshot& records, schema::TrashEntry::Reader entry,
                         const std::string& reason);
-/// Adds the end of an entry whose volumes the saga takes back.
+/// Adds the removal of an entry whose volumes the saga restores.
 void add_trash_restore(saga& plan, const snapshot& records, schema::TrashEntry::Reader entry);
 
 /// The restore of an entry as `post.name`, in the header's project. It is planned by the actor that would create or

@@ -54,7 +54,7 @@ outcome<void> find_subject(const revert_session& session, resource_ref& of, sche
     std::tie(now.project, now.path) = std::tie(address.project, address.path);
   }
   bool is_renamed = TRY(session.find(now)).has_value();
-  // Whoever reads the event may take it for one of the namesake.
+  // The user may mistake the event for one about the resource that has the name now.
   if (TRY(session.find({of.type, of.project, of.path})))
     return fail(fault::precondition,
                 "It is another one of the same name" + (is_renamed ? "; the event is about " + now.url() : ""));

@@ -32,7 +32,7 @@ outcome<message<schema::Event>> find_event(const api_session& session, const std
   return *event;
 }
 
-/// Takes back the changes of an apply, last first. Of a resource that it has created or deleted, only that counts.
+/// Reverts the changes of an apply, last first. Of a resource that it has created or deleted, only that counts.
 class apply_reverter {
 public:
   apply_reverter(revert_session session, std::vector<std::string>& notes)
