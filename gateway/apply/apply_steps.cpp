@@ -349,9 +349,26 @@ private:
     };
     std::erase_if(reverse, is_theirs);
     auto done = update_fields(session, change.of, reverse);
-    if (done || has_unknown_outcome(done.error()) || std::erase_if(reverse, may_only_grow) == 0) return done;
-    TRY(update_fields(session, change.of, reverse));
-    return leave_in_place(change.of, "It keeps its new size or limits: " + done.error().message);
+    return done || has_unknown_outcome(done.error()) ? done : take_back_singly(session, change.of, reverse);
+  }
+
+  // A former value may be refused for good: a disk cannot shrink, and a profile may have been deleted.
+  outcome<void> take_back_singly(const api_session& session, const resource_ref& of,
+                                 const field_changes& reverse) const {
+    std::map<field_path, field_changes> groups;
+    for (const auto& one : reverse) {
+      bool is_whole_device = one.path[0] == "devices" && !may_only_grow(one);
+      groups[is_whole_device ? field_path{one.path[0], one.path[1]} : one.path].push_back(one);
+    }
+    std::string kept;
+    for (const auto& [path, changes] : groups) {
+      auto done = update_fields(session, of, changes);
+      if (done) continue;
+      if (has_unknown_outcome(done.error()) || (may_have_lost_reply(done.error()) && !may_only_grow(changes.front())))
+        return done;
+      kept += (kept.empty() ? "It keeps its new " : "; and its new ") + field_name(path) + ": " + done.error().message;
+    }
+    return kept.empty() ? outcome<void>{} : leave_in_place(of, kept);
   }
 
   api_session session_;

@@ -125,6 +125,19 @@ class ApplyGuards(RolesTest):
         self.daemon.stop()
         self.daemon.start()
 
+    def test_a_rollback_ends_although_a_former_value_is_no_longer_valid(self):
+        self.must("POST", VOLUMES, {"name": "former"})
+        disk = {"type": "disk", "pool": "default", "source": "former", "path": "/data"}
+        self.must("POST", "/1.0/profiles", {"name": "mounts", "config": {"user.a": "old"}, "devices": {"data": disk}})
+        self.must("POST", VOLUMES, {"name": "later"})
+        self.daemon.troupe("create", "--empty", "mounting", "-p", "default", "-p", "mounts")
+        with self.failing_apply({"profiles": [{"name": "mounts", "config": {"user.a": "new"}, "devices": {"data": {**disk, "source": "later"}}}]}):
+            self.must("DELETE", f"{VOLUMES}/former")
+        self.daemon.delete("mounting")
+        self.assertEqual(self.daemon.get("/1.0/profiles/mounts")["config"], {"user.a": "old"})
+        self.assertIn("devices.data", eventually(lambda: self.partial_rollbacks().get("/1.0/profiles/mounts"), "the warning"))
+        self.must("DELETE", "/1.0/profiles/mounts")
+
     def test_a_rollback_keeps_a_value_that_was_set_since(self):
         self.must("POST", "/1.0/profiles", {"name": "web", "config": {"user.a": "old", "user.b": "old"}})
         with self.failing_apply({"profiles": [{"name": "web", "config": {"user.a": "new", "user.b": "new"}}]}):
