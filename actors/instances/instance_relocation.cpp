@@ -11,6 +11,8 @@
 #include "actors/records/names.hpp"
 #include "actors/records/placement_groups.hpp"
 #include "actors/records/root_volumes.hpp"
+#include "actors/records/trash_records.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_taking.hpp"
 #include "messages/try.hpp"
@@ -94,6 +96,31 @@ void add_evictions(saga& plan, const snapshot& records, member_id lost, const sp
   for (auto& pool : pools) plan.before.push_back(evict_step(records, lost, pool));
 }
 
+/// Takes over the trash entry of an interrupted overwrite, and returns its volume; "" if there is none. An entry gets
+/// its size after the overwrite.
+std::string take_pending_entry(saga& plan, const snapshot& records, const std::string& key, const std::string& pool) {
+  auto id = id_of_record(records, {table::instances, key}).id, owner = location_of_member(other_owner(records, key));
+  auto entries = all_trash(records);
+  std::erase_if(entries, [&](const trash_record& one) {
+    return one.read([&](auto e) {
+      return std::tuple{text(e.getResourceId()), text(e.getLocation()), text(e.getPool()), e.getSize()} !=
+             std::tuple{id, owner, pool, -1};
+    });
+  });
+  if (entries.empty()) return "";
+  auto taken = changed(entries.back(), [&](schema::TrashEntry::Builder e) {
+    e.setLocation(own_location(records));
+    auto holders = to_vector(e.asReader().getHolders());
+    holders.insert(holders.begin(), holder_of(records, own_member(records), pool));
+    fill(e.initHolders(count(holders)), holders);
+  });
+  return taken.read([&](auto e) {
+    plan.commit.conditions.push_back(unchanged(records, table::trash, text(e.getId())));
+    plan.commit.writes.push_back(put(table::trash, text(e.getId()), taken));
+    return text(e.getVolumes()[0]);
+  });
+}
+
 // The volumes become this member's after the commit. Until then a note names the members that may have them, in case
 // this one is lost too.
 void add_volume_takeover(saga& plan, const snapshot& records, const to_instance& whom, const spec_record& spec) {
@@ -106,7 +133,9 @@ void add_volume_takeover(saga& plan, const snapshot& records, const to_instance&
                   {"holders", holders},
                   {"volumes", all_volumes(records, whom, type)}};
   std::string replacement{records.get(table::counters, replacement_note(key)).value_or("")};
-  if (!replacement.empty()) args["volumes"] += ',' + replacement;
+  auto kept = replacement.empty() ? "" : take_pending_entry(plan, records, key, pool);
+  for (const auto& more : {replacement, kept})
+    if (!more.empty()) args["volumes"] += ',' + more;
   plan.resources = resources_of(type, whom.project, whom.name);
   plan.before.push_back({"instance.reach", args});
   plan.commit.writes.push_back({table::counters, takeover_note(key), holders});
@@ -114,6 +143,7 @@ void add_volume_takeover(saga& plan, const snapshot& records, const to_instance&
   if (replacement.empty()) return;
   auto volume = volume_word(type, instance_key(whom.project, whom.name));
   plan.after.push_back({"volume.replace", {{"pool", pool}, {"volume", volume}, {"by", replacement}}});
+  if (!kept.empty()) plan.after.back().args["keep"] = kept;
   plan.after.push_back(replaced_step(whom, replacement));
 }
 

@@ -240,7 +240,7 @@ outcome<void> keep_in_trash(const services& with, saga& plan) {
     return {};
   }
   for (auto& step : plan.after) {
-    if (step.kind != "volume.replace") continue;
+    if (step.kind != "volume.replace" || step.args.contains("keep")) continue;
     auto records = with.db.read();
     auto it = TRY(resource_to_keep(with, records, plan, step));
     if (!it) continue;

@@ -165,7 +165,7 @@ private:
   std::set<std::string> failing_;              // their failure is in the log
 };
 
-// An entry has no volume if its member failed before the overwrite, and another one has completed that.
+// An entry has no volume if the overwrite has repaired a lost disk.
 outcome<void> measure_entry(job_context& job, trash_requests& requests, const entry_facts& one) {
   auto driver = usable_pool(job.with, one.pool);
   auto is_idle = [&] { return !requests.is_busy(job.records(), one.record) && find_in_trash(job.records(), one.id); };

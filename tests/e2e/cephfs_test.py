@@ -89,6 +89,15 @@ class Volumes(CephfsTest):
         for each in (copy, imported, renamed):
             self.assert_volume_history(each)
 
+    def test_an_overwritten_and_a_deleted_volume_come_back_from_the_trash(self):
+        volume, name = self.with_history()
+        self.daemon.delete(name)
+        for method, body in (("PUT", {"restore": "one"}), ("DELETE", None)):
+            self.must(method, f"{VOLUMES}/{volume}?trash=true", body)
+            self.daemon.troupe("trash", "restore", volume)
+            self.daemon.troupe("trash", "empty", "--yes")
+        self.assert_volume_history(volume)
+
     def test_a_volume_goes_to_another_pool_and_back(self):
         volume, name = self.with_history()
         self.daemon.delete(name)

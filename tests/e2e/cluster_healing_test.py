@@ -120,7 +120,7 @@ class Healing(ClusterTest):
         self.near.lxc("snapshot", self.name, "one")
         self.near.exec(self.name, "sh", "-c", "echo later >/note")
         self.lost.must("POST", "/internal/faults", {"arm": "instance.restore/committed=kill"})
-        _, accepted = self.near.request("PUT", f"/1.0/instances/{self.name}", {"restore": "one"})
+        _, accepted = self.near.request("PUT", f"/1.0/instances/{self.name}?trash=true", {"restore": "one"})
         self.lost.process.wait(60)
         self.power_off()
         self.near.troupe("cluster", "failover", self.lost.member, "--yes")
@@ -128,6 +128,10 @@ class Healing(ClusterTest):
         self.mend()
         self.assertEqual(self.lost.get(accepted["operation"] + "/wait")["status"], "Success")
         self.assertEqual(self.near.request("GET", f"/1.0/instances/{self.name}/files?path=/note")[1], b"kept\n")
+        former = self.cluster[0].name("former")
+        eventually(lambda: self.near.troupe("trash", "restore", self.name, former, check=False).returncode == 0, "the overwritten data")
+        self.assertEqual(self.near.request("GET", f"/1.0/instances/{former}/files?path=/note")[1], b"later\n")
+        self.near.delete(former)
 
     def test_a_member_that_is_cut_off_stops_them_first(self):
         self.near.lxc("snapshot", self.name, "one")
