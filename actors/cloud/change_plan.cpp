@@ -8,6 +8,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/lost_member.hpp"
 #include "actors/records/ovn_records.hpp"
+#include "actors/records/trash_records.hpp"
 #include "backends/image/image_files.hpp"
 #include "messages/release.hpp"
 #include "messages/try.hpp"
@@ -196,6 +197,8 @@ outcome<void> plan_undo(cloud_host& host, planned_change& plan) {
 void note_lost_member(const snapshot& records, const member_facts& member, planned_change& plan) {
   auto& into = plan.found;
   into.notes.push_back("The instances and volumes on the local pools of " + member.name + " are LOST");
+  for (const auto& name : local_trash_at(records, member.location()))
+    into.notes.push_back("The trash entry " + name + " is LOST");
   for (auto& resource : things_at(records, member.location())) {
     bool survives = survives_member(records, resource);
     if (!survives)

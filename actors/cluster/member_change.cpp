@@ -9,6 +9,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/lost_member.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/trash_records.hpp"
 #include "messages/json.hpp"
 #include "messages/release.hpp"
 #include "messages/try.hpp"
@@ -81,6 +82,9 @@ outcome<void> check_orderly_removal(const snapshot& records, const member_facts&
   if (!member.online)
     return fail(fault::unavailable,
                 "Cluster member \"" + member.name + "\" is offline; use --force to remove it anyway");
+  if (auto names = local_trash_at(records, member.location()); !names.empty())
+    return fail(fault::in_use, "The trash on the member's local pools still has \"" + names.front() +
+                                   "\"; restore or delete its entries first (troupe trash list --all-projects)");
   auto stays = [&](const member_facts& other) {
     return other.id != member.id && other.online && other.state != member_state::LEAVING;
   };

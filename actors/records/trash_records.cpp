@@ -38,6 +38,15 @@ std::set<std::string> volumes_in_trash(const snapshot& records, std::string_view
   return out;
 }
 
+std::vector<std::string> local_trash_at(const snapshot& records, std::string_view location) {
+  std::vector<std::string> out;
+  for (const auto& one : all_trash(records))
+    one.read([&](auto e) {
+      if (view(e.getLocation()) == location && e.getHolders().size() == 0) out.push_back(text(e.getName()));
+    });
+  return out;
+}
+
 std::string project_of_entry(const snapshot& records, schema::TrashEntry::Reader entry) {
   auto project = record_with_id(records, view(entry.getProjectId()));
   return project ? project->second : "";

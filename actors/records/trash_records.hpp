@@ -25,6 +25,8 @@ std::vector<trash_record> all_trash(const snapshot& records);
 /// This server's entries in that pool, and their volumes as steps name them.
 std::vector<trash_record> own_trash_in(const snapshot& records, std::string_view pool);
 std::set<std::string> volumes_in_trash(const snapshot& records, std::string_view pool);
+/// The names of the entries on the local pools of a cluster member.
+std::vector<std::string> local_trash_at(const snapshot& records, std::string_view location);
 
 /// The name that its project has now; empty if that was deleted.
 std::string project_of_entry(const snapshot& records, schema::TrashEntry::Reader entry);

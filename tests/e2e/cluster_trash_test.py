@@ -37,6 +37,7 @@ class ClusterTrash(ClusterTest):
         first.troupe("trash", "restore", name)
         first.troupe("delete", name, "--trash")
         entry, = second.get("/1.0/trash?recursion=1")
+        self.assertIn("The trash on the member", first.troupe("cluster", "remove", "m3", check=False).stderr)
         second.troupe("bus", "call", f"trashEntry({entry['id']}).restore", "--wait")
         self.assert_intact(name)
 
