@@ -112,7 +112,29 @@ void perform_on_bucket(const pool_ptr& me, const step_act& act, const step_promi
   act.input.has_value() ? run() : with_current_records(me, run);
 }
 
+bool changes_maintenance(const saga_step& step) {
+  return step.kind == "pool.adapt" && step.args.contains("maintenance");
+}
+
+// The pool has its new status when the request ends.
+void change_maintenance(const pool_ptr& me, const step_act& act, const step_promise& promise) {
+  on_pool_thread(
+      me,
+      [driver = me->driver, &db = me->with.db, pool = me->name, act] {
+        return act_in_pool({db, pool, *driver, act.operation()}, act.step());
+      },
+      [me, promise](const outcome<void>& done) {
+        if (!done) return answer_step(promise, done);
+        when_ready(
+            me->self, me->with, [me] { return !me->is_checking; },
+            [me, promise] {
+              check_pool(me, true, [promise](const outcome<void>&) { answer_step(promise, outcome<void>{}); });
+            });
+      });
+}
+
 void perform(const pool_ptr& me, const step_act& act, const step_promise& promise) {
+  if (changes_maintenance(act.step())) return change_maintenance(me, act, promise);
   if (auto refusal = refusal_of(me)) return promise.deliver(*refusal);
   auto from = act.arg("from_pool");
   std::string image{act.arg("image")};
@@ -129,7 +151,9 @@ void perform(const pool_ptr& me, const step_act& act, const step_promise& promis
 }
 
 void roll_back(const pool_ptr& me, const step_undo& what, const undo_promise& promise) {
-  if (auto refusal = refusal_of(me)) return promise.deliver(*refusal);
+  // These do not reach the pool, and their leftovers would prevent the end of its maintenance.
+  if (auto refusal = refusal_of(me); refusal && !has_word("pool.adapt pool.vacate", what.kind()))
+    return promise.deliver(*refusal);
   on_pool_thread(
       me,
       [driver = me->driver, &db = me->with.db, pool = me->name, what] {

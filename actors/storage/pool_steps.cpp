@@ -105,6 +105,7 @@ outcome<void> check_volume_in(const volume_work& at, const saga_step& step) {
 
 outcome<void> replace_volume_in(const volume_work& at, const saga_step& step) {
   auto volume = volume_in(step), by = volume_in(step, "by");
+  if (has_record(at.db.read(), at.pool, volume)) at.driver.pass_on_settings(volume, by);
   if (step.args.contains("keep")) TRY(keep_replaced(at, volume, by, volume_in(step, "keep")));
   return replace_volume(at, volume, by);
 }

@@ -51,6 +51,7 @@ void report_health(const pool_ptr& me, const pool_health& now) {
     if (!has && (had || !me->was_checked)) resolve_warning(me->with, warning, "", url_of_pool(me->name));
     if (has != had) emit(has ? begins : ends, has ? config_map{{"reason", is->second}} : config_map{});
   }
+  for (const auto& repair : now.repairs) emit("storage-pool-repaired", {{"change", repair}});
   if (!now.grew.empty()) emit("storage-pool-grown", {{"change", now.grew}});
   if (!change.events.empty()) propose_quietly(me->self, me->with, change);
   me->troubles = now.troubles;

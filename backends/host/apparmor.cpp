@@ -4,6 +4,7 @@
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "backends/storage/run_program.hpp"
 #include "messages/unique_fd.hpp"
+#include "runtime/base/host_programs.hpp"
 
 #include <cerrno>
 #include <cstdlib>
@@ -18,7 +19,6 @@ namespace {
 
 using lxc::read_small;
 
-constexpr const char* parser = "/sbin/apparmor_parser";
 const std::string kernel_place = "/sys/kernel/security/apparmor";
 
 std::string space_place(const std::string& name) { return kernel_place + "/policy/namespaces/" + name; }
@@ -28,7 +28,7 @@ std::string_view look_up() {
     return "AppArmor is not enabled on this host";
   if (::access((kernel_place + "/.replace").c_str(), F_OK) != 0) return "securityfs is not mounted";
   if (::prctl(PR_CAPBSET_READ, CAP_MAC_ADMIN) != 1) return "the daemon may not load AppArmor profiles";
-  return ::access(parser, X_OK) == 0 ? "" : "apparmor_parser is not installed";
+  return !find_program("apparmor_parser").empty() ? "" : "apparmor_parser is not installed";
 }
 
 /// Braces of globs are in pairs, too; what is quoted or a comment is not looked at.

@@ -15,6 +15,8 @@ inline constexpr config_key loop_size_key{
     {.per_member = true}};
 inline constexpr config_key pool_uuid_key{
     "volatile.fs_uuid", pool_uuid_form, "", "UUID by which the pool is recognised (set by the server)", {.per_member = true}};
+inline constexpr config_key maintenance_key{
+    "maintenance", forms::boolean, "false", "Whether the server leaves the pool alone. It is unavailable meanwhile", {.per_member = true}};
 inline constexpr config_key source_wipe_key{
     "source.wipe", forms::boolean, "false", "Whether a source disk that holds data is erased", {.per_member = true}};
 // clang-format on

@@ -2,6 +2,7 @@
 
 #include "backends/program_start.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/host_programs.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 
@@ -17,13 +18,6 @@
 
 namespace troupe {
 namespace {
-
-std::string find_program(const std::string& name) {
-  if (name.starts_with('/')) return name;
-  for (const char* directory : {"/usr/sbin/", "/usr/bin/", "/sbin/", "/bin/", "/usr/local/sbin/", "/usr/local/bin/"})
-    if (auto path = directory + name; access(path.c_str(), X_OK) == 0) return path;
-  return {};
-}
 
 outcome<std::string> content(const unique_fd& file) {
   if (lseek(file.get(), 0, SEEK_SET) != 0) return fail_errno(errno, "Cannot read the output of a program");
@@ -50,10 +44,7 @@ int wait_status(pid_t child) {
 } // namespace
 
 outcome<pid_t> start_program(std::vector<std::string> arguments, int output, int complaints, int kept_open) {
-  auto name = arguments.front();
-  auto path = find_program(name);
-  if (path.empty()) return fail(fault::unsupported, "The program " + name + " is not installed");
-  arguments.front() = path;
+  arguments.front() = TRY(require_program(arguments.front()));
   program_start child;
   child.give(output, 1);
   child.give(complaints, 2);
@@ -90,7 +81,7 @@ outcome<std::string> run_program(std::vector<std::string> arguments, const progr
     return fail(fault::timed_out,
                 "The program " + name + " did not end within " + std::to_string(options.deadline.count()) + " s");
   }
-  if (wait_status(child) == 0) return content(out);
+  if (wait_status(child) == 0) return TRY(content(out)) + (options.with_errors ? '\n' + content(err).value_or("") : "");
   return fail(fault::backend_failed, "The program " + name + " failed: " + last_complaint(err));
 }
 

@@ -14,6 +14,7 @@ struct program_options {
   /// Becomes the program's standard input, so that a lock on it lasts until the program ends, even if we die first.
   int kept_open = -1;
   std::chrono::seconds deadline{300};
+  bool with_errors = false; // its error output follows the other
 };
 
 /// Runs a storage tool to its end and returns all of its standard output. `arguments[0]` is a path, or is looked up in

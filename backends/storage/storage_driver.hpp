@@ -69,6 +69,7 @@ struct pool_health {
   std::map<pool_trouble, std::string> troubles; // with a sentence for the administrator
   std::string grew = {};                        // what the check has enlarged, if anything
   bool needs_tidying = false;                   // `empty_trash` has work to do
+  std::vector<std::string> repairs = {};        // what the driver has done to the pool since the last check
 };
 
 /// What a driver may need to know of a volume before it creates it.
@@ -141,6 +142,9 @@ public:
   virtual outcome<void> purge_trash() { return empty_trash(); }
   /// Destroys the volume `id` regardless of its maker, and gives `by` its name. The name of `by` is never reused.
   virtual outcome<void> replace_volume(const volume_id& id, const volume_id& by);
+  /// Gives `by`, which is about to replace `id`, what an administrator has set with the pool's own tools. `check`
+  /// reports a failure, because the replacement must go on.
+  virtual void pass_on_settings(const volume_id& /*id*/, const volume_id& /*by*/) {}
   /// Makes the changes in the driver's redo log durable in the pool itself. Called in the background after changes.
   virtual outcome<void> checkpoint() { return {}; }
   /// Empty: the volume is not there. `anybody` while the pool is unavailable.

@@ -2,6 +2,7 @@
 
 #include "actors/config/server_keys.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/host_programs.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 
@@ -9,12 +10,6 @@ namespace troupe {
 namespace {
 
 constexpr const char* lego_result_name = "server";
-
-std::string find_lego() {
-  for (const char* path : {"/usr/local/bin/lego", "/usr/bin/lego"})
-    if (::access(path, X_OK) == 0) return path;
-  return {};
-}
 
 std::vector<std::string> lego_environment(const config_map& settings) {
   std::vector<std::string> out{"PATH=/usr/local/bin:/usr/bin:/bin"};
@@ -51,7 +46,7 @@ bool is_current_certificate(const std::string& pem, const config_map& settings) 
 }
 
 outcome<child_spec> lego_command(const config_map& settings, const std::string& directory) {
-  auto program = find_lego();
+  auto program = find_program("lego");
   if (program.empty()) return fail(fault::unsupported, "ACME needs the program lego; install the package of that name");
   auto option = [&](const char* name, const char* key) { return name + std::string{get(settings, key)}; };
   std::vector<std::string> words{program,

@@ -2,6 +2,7 @@
 
 #include "messages/try.hpp"
 #include "net/small_file.hpp"
+#include "runtime/base/host_programs.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 
@@ -120,7 +121,7 @@ std::string bird_config(const bgp_server& server) {
 }
 
 outcome<std::string> find_bird() {
-  if (::access("/usr/sbin/bird", X_OK) == 0) return "/usr/sbin/bird";
+  if (auto path = find_program("bird"); !path.empty()) return path;
   return fail(fault::unsupported, "BGP needs BIRD; install the package bird2");
 }
 

@@ -6,6 +6,7 @@
 #include "net/names.hpp"
 #include "net/ranges.hpp"
 #include "net/small_file.hpp"
+#include "runtime/base/host_programs.hpp"
 #include "runtime/base/sha256.hpp"
 #include "runtime/base/text.hpp"
 
@@ -20,12 +21,6 @@ namespace troupe {
 namespace {
 
 using arguments = std::vector<std::string>;
-
-outcome<std::string> find_dnsmasq() {
-  for (const char* path : {"/usr/sbin/dnsmasq", "/usr/bin/dnsmasq", "/sbin/dnsmasq"})
-    if (access(path, X_OK) == 0) return path;
-  return fail(fault::unsupported, "The host has no dnsmasq, install dnsmasq-base");
-}
 
 bool has_dns(const bridge_plan& plan) { return plan.dns_mode != "none" && !(plan.ipv4.empty() && plan.ipv6.empty()); }
 bool gives_v4(const bridge_plan& plan) { return plan.ipv4_dhcp && !plan.ipv4.empty(); }
@@ -199,7 +194,7 @@ outcome<arguments> dnsmasq_command(const bridge_plan& plan, const std::string& d
   if (!is_needed(plan)) return arguments{};
   if (!is_plain_path(dir))
     return fail(fault::invalid, "The network's directory must be absolute and without spaces and commas");
-  auto program = TRY(find_dnsmasq());
+  auto program = TRY(require_program("dnsmasq"));
   auto account = TRY(find_dhcp_account());
   TRY(prepare_dhcp_dir(dir, account));
   arguments out{program};

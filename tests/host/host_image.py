@@ -15,7 +15,7 @@ CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".ca
 SYSTEM = "linux-image-amd64 initramfs-tools zstd systemd-sysv udev dbus kmod iproute2 procps qemu-guest-agent".split()
 FOR_TESTS = ("python3 openssl lxd-client qemu-system-x86 qemu-utils ovmf swtpm nftables busybox-static squashfs-tools e2fsprogs xfsprogs quota "
              "iputils-ping uidmap rsync ca-certificates").split()
-FOR_STORAGE = "lvm2 thin-provisioning-tools btrfs-progs lxd acl attr libcap2-bin openssh-client strace".split()
+FOR_STORAGE = "lvm2 thin-provisioning-tools btrfs-progs lxd acl attr libcap2-bin openssh-client strace sanoid".split()
 FOR_VARIANTS = {"firewalls": "ufw firewalld systemd-resolved libnss-resolve".split(),
                 "cloud": ["ethtool"],
                 "lvm": ["lvm2", "thin-provisioning-tools"],
@@ -57,7 +57,7 @@ if [ ! -e "$kept" ]; then
 fi
 tar -C /lib/modules -xf "$kept"
 depmod "$kernel"
-systemctl mask lxd.service lxd.socket lxd-containers.service lxd-user.socket
+systemctl mask lxd.service lxd.socket lxd-containers.service lxd-user.socket sanoid.timer
 """
 
 

@@ -63,8 +63,10 @@ class SharedGroups(Pools, DaemonTest):
     def test_a_replaced_disk_is_followed(self):
         old, new = self.disk(), self.disk()
         volume = self.new_disk(self.new_group("moved", old, **THICK), "data", 8)
+        data = fill("moved/custom_default_data.block", 8)
         for command in (("vgextend", "moved", new), ("pvmove", "-i1", old), ("vgreduce", "moved", old)):
             run(*command)
+        self.assert_disks(volume, data)
         self.must("DELETE", volume)
         self.await_removal("moved")
 
@@ -82,6 +84,42 @@ class SharedGroups(Pools, DaemonTest):
         self.daemon.stop()
         self.daemon.start()
         self.await_removal("partial")
+
+    def test_a_mirrored_pool_works_without_one_disk(self):
+        first, second, spare = self.disk(), self.disk(), self.disk()
+        pool = self.new_group("mirror", first, **THICK)
+        volume = self.new_disk(pool, "data", 8)
+        data = fill("mirror/custom_default_data.block", 8)
+        run("vgextend", "mirror", second)
+        mirrored = [f"mirror/{name}" for name in field("lvs", "lv_name", "mirror") if name != "home"]
+        for name in mirrored:
+            run("lvconvert", "--yes", "--type", "raid1", "-m1", name)
+        eventually(lambda: set(field("lvs", "sync_percent", *mirrored)) == {"100.00"}, "the mirrors")
+        self.must("PATCH", pool, {"config": {"maintenance": "true"}})
+        self.assertIn("in maintenance", self.refusal("POST", f"{pool}/volumes/custom", {"name": "early"}))
+        run("vgchange", "-an", "mirror")
+        run("wipefs", "-a", second)
+        self.must("PATCH", pool, {"config": {"maintenance": "false"}})
+        self.assertIn("is missing", eventually(lambda: self.warnings("mirror").get("Storage pool is degraded"), "the warning"))
+        self.assertIn("is missing", self.refusal("POST", f"{pool}/volumes/custom", {"name": "more", "config": {"size": "8MiB"}}))
+        self.must("POST", "/1.0/storage-pools", {"name": "rescue", "driver": "dir"})
+        self.addCleanup(self.must, "DELETE", "/1.0/storage-pools/rescue")
+        self.daemon.troupe("storage", "volume", "copy", "mirror/data", "rescue/data")
+        self.addCleanup(self.daemon.troupe, "storage", "volume", "delete", "rescue", "data")
+        self.assert_disks("/1.0/storage-pools/rescue/volumes/custom/data", data)
+        run("vgextend", "mirror", spare)
+        for name in mirrored:
+            run("lvconvert", "--yes", "--repair", name)
+        run("vgreduce", "--removemissing", "mirror")
+        eventually(lambda: "Storage pool is degraded" not in self.warnings("mirror"), "the end of the warning")
+        self.assert_disks(volume, data)
+
+    def test_sizes_follow_the_group(self):
+        run("vgcreate", "--physicalextentsize", "32m", "large", self.disk(256 << 10))
+        self.addCleanup(run, "vgremove", "-ff", "large")
+        volume = self.new_disk(self.new_pool("large", source="large"), "data", 8)
+        self.must("PATCH", volume, {"config": {"size": "12MiB"}})
+        self.assertEqual(field("lvs", "chunk_size", "large/LXDThinPool"), ["0.06"])
 
     def test_a_thick_snapshot_gets_its_full_size_or_is_refused(self):
         volume = self.new_disk(self.new_group("tight", self.disk(), **THICK), "data", 16)

@@ -29,6 +29,9 @@ class Pools(Api):
         self.addCleanup(self.daemon.outcome, "DELETE", f"{pool}/volumes/custom/{name}")
         return f"{pool}/volumes/custom/{name}"
 
+    def await_status(self, pool, status):
+        eventually(lambda: self.daemon.get(pool)["status"] == status, f"the status {status}")
+
     def events(self, pool):
         found = self.daemon.get("/1.0/events/history?type=lifecycle&filter=*.storage-pool.*.*&limit=1000")
         return [each["metadata"]["action"] for each in found if each["metadata"]["source"] == pool]
@@ -103,7 +106,7 @@ class PoolCases(Pools):
             file.with_suffix(".away").rename(file)
         eventually(lambda: self.daemon.get(pool)["status"] == "Created" and not self.warnings("late"), "the pool's return")
         self.assertIn("backup/index.yaml", members_of(self.export(volume)))
-        self.assertEqual(self.events(pool), ["storage-pool-created", "storage-pool-unavailable", "storage-pool-available"])
+        self.assertEqual(self.events(pool), ["storage-pool-created", "storage-pool-unavailable", "storage-pool-available"] + ["storage-pool-repaired"] * (self.driver == "zfs"))
 
     def test_a_loop_file_grows(self):
         pool = self.new_pool("small", size="256MiB")

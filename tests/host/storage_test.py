@@ -32,7 +32,7 @@ class Btrfs(WithStorage):
 
 class ZfsCases:
     def test_zfs(self):
-        self.run_cases(storage_cases="OnZfs OnZvols", pool_cases="ZfsPools", lxd_storage_cases="OnZfs VolumesOnZfs", storage_fault_cases="OnZfs")
+        self.run_cases(storage_cases="OnZfs OnZvols", pool_cases="ZfsPools", zfs_cases="SharedZpools", lxd_storage_cases="OnZfs VolumesOnZfs", storage_fault_cases="OnZfs")
 
 
 class StableHost(ZfsCases, WithStorage):

@@ -14,6 +14,7 @@ inline constexpr config_key lvm_keys[] = {
     {"source", lvm_source, "", "A disk, or an existing volume group; cannot be changed. If unset, a loop file",
      {.per_member = true}},
     loop_size_key,
+    maintenance_key,
     source_wipe_key,
     {"lvm.thinpool_metadata_size", lvm_size, "0", "First size of the thin pool's metadata; 0: LVM's choice"},
     {"lvm.thinpool_name", lvm_name, "LXDThinPool", "Thin pool, which is created if the volume group lacks it",

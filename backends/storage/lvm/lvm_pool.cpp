@@ -1,5 +1,7 @@
+#include "backends/host/program_versions.hpp"
 #include "backends/storage/lvm/lvm_driver.hpp"
 #include "backends/storage/lvm/lvm_store.hpp"
+#include "backends/storage/managed/file_systems.hpp"
 #include "backends/storage/managed/host_scans.hpp"
 #include "backends/storage/managed/managed_driver.hpp"
 #include "backends/storage/run_program.hpp"
@@ -7,6 +9,7 @@
 #include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
 
+#include <bit>
 #include <unistd.h>
 
 namespace troupe {
@@ -40,6 +43,15 @@ bool is_tagged(const std::vector<std::string>& tags, const config_map& config) {
 
 uint64_t percent_of(uint64_t used, uint64_t total) { return total == 0 ? 0 : used * 100 / total; }
 
+pool_health unavailable(std::string why) { return {{{pool_trouble::unavailable, std::move(why)}}}; }
+
+// The first write to a chunk clears or copies all of it. LVM would choose chunks of megabytes to keep the metadata
+// small. At 64 bytes for each chunk, it starts at no more than a quarter of its limit.
+uint64_t thin_chunk_bytes(uint64_t pool_bytes) {
+  constexpr uint64_t chunks_max = (uint64_t{4} << 30) / 64;
+  return std::max<uint64_t>(64 << 10, std::bit_ceil(pool_bytes / chunks_max));
+}
+
 outcome<void> hide_volumes(const config_map& config) {
   return hide_from_udev(std::string{get(config, "volatile.fs_uuid")},
                         "ENV{DM_VG_NAME}==\"" + std::string{get(config, "lvm.vg_name")} +
@@ -63,12 +75,7 @@ std::string tag_of_pool(const config_map& config) {
   return std::string{pool_tag} + std::string{get(config, "volatile.fs_uuid")};
 }
 
-std::string lvm_version() {
-  if (!is_installed("lvm") || !has_device_mapper()) return {};
-  auto printed = run_program({"lvm", "version"}).value_or(""); // "  LVM version:     2.03.16(2) (2022-05-18)"
-  auto version = trimmed(std::string_view{printed}.substr(printed.find(':') + 1));
-  return std::string{version.substr(0, version.find_first_of("( \n"))};
-}
+std::string lvm_version() { return is_installed("lvm") && has_device_mapper() ? version_of_program("lvm") : ""; }
 
 lvm_store::lvm_store(pool_place place, const config_map& config)
     : place_{place}, group_{std::move(place)}, thin_pool_{thin_pool_of(config)} {}
@@ -80,7 +87,10 @@ std::string lvm_store::thin_pool() const {
 
 store_abilities lvm_store::abilities() const {
   bool is_thin = !thin_pool().empty();
-  return {.clones = is_thin, .is_sparse = is_thin, .vm_files_bytes = uint64_t{is_thin ? 10240u : 100u} << 20};
+  return {.clones = is_thin,
+          .is_sparse = is_thin,
+          .size_step = extent_,
+          .vm_files_bytes = uint64_t{is_thin ? 10240u : 100u} << 20};
 }
 
 outcome<void> lvm_store::complete_existing(config_map& config) {
@@ -151,6 +161,8 @@ outcome<void> lvm_store::create_thin_pool(const config_map& config) {
                                "--addtag", tag_of_pool(config), "--name", thin_pool_of(config), group_.name()});
   if (auto bytes = parse_size(get(config, "lvm.thinpool_metadata_size")).value_or(0); bytes > 0)
     words.insert(words.end(), {"--poolmetadatasize", std::to_string((bytes + 511) / 512) + 's'});
+  else
+    words.insert(words.end(), {"--chunksize", lvm_bytes(thin_chunk_bytes(TRY(group_.facts()).free))});
   return group_.change(std::move(words));
 }
 
@@ -192,11 +204,31 @@ outcome<void> lvm_store::create(const config_map& config, const std::string& cat
       return fail(fault::corrupt, "The catalog in " + group_.path_of(catalog_volume) + " cannot be mounted");
     TRY(clear(catalog_volume));
     auto lock = TRY(lock_for_change(place_));
-    TRY(run_program({"mkfs.ext4", "-q", "-F", "-m", "0", "-b", "4096", "-i", "4096", "-E",
-                     "nodiscard,assume_storage_prezeroed=1", node},
-                    {lock.get()}));
+    TRY(run_program(
+        {"mkfs.ext4", "-q", "-F", "-m", "0", "-b", "4096", "-i", "4096", "-E", ext4_options_for_zeroed(), node},
+        {lock.get()}));
   }
   return open(config, catalog);
+}
+
+// LVM refuses to activate a volume that cannot work without the missing disk, also if it is active.
+outcome<void> lvm_store::require_disks_of_pool(const std::string& thin) {
+  if (!group_.is_degraded()) return {};
+  for (const auto& name : {std::string{catalog_volume}, thin})
+    if (!name.empty() && !group_.change({"lvchange", "--yes", "--activate", "y", group_.path_of(name)}))
+      return fail(fault::wrong_state, "A disk that " + group_.path_of(name) + " needs is missing");
+  return {};
+}
+
+// An administrator may have replaced the disk that has gone.
+outcome<void> lvm_store::follow_disks() {
+  auto now = std::chrono::steady_clock::now();
+  bool has_lost = std::ranges::any_of(group_.disks(), [](auto& disk) { return access(disk.c_str(), F_OK) != 0; });
+  if (!has_lost && (!group_.is_degraded() || now < look_for_disks_at_.load())) return {};
+  look_for_disks_at_ = now + std::chrono::seconds{15};
+  auto usable = group_.refresh_disks().and_then([&] { return require_disks_of_pool(thin_pool()); });
+  if (!usable) is_open_ = false;
+  return usable;
 }
 
 outcome<void> lvm_store::open(const config_map& config, const std::string& catalog) {
@@ -209,8 +241,11 @@ outcome<void> lvm_store::open(const config_map& config, const std::string& catal
   if (auto* ours = named(volumes, catalog_volume); !ours || !is_tagged(ours->tags, config))
     return fail(fault::wrong_state, "The volume group " + group_.name() + " does not hold this storage pool");
   // A disk that has come back may have another number than the active volumes know.
-  if (!before.empty() && before != group_.disks()) TRY(group_.change({"vgchange", "--refresh", group_.name()}));
+  if (!before.empty() && before != group_.disks() && !group_.is_degraded())
+    TRY(group_.change({"vgchange", "--refresh", group_.name()}));
   auto thin = thin_pool_of(config);
+  TRY(require_disks_of_pool(thin));
+  extent_ = TRY(group_.facts()).extent;
   std::unique_lock lock{mutex_};
   thin_pool_ = thin;
   lock.unlock();
@@ -288,6 +323,7 @@ std::optional<thin_pool_status> lvm_store::thin_status() const {
 }
 
 outcome<void> lvm_store::require_space() const {
+  if (group_.is_degraded()) return fail(fault::wrong_state, group_.missing_disk_text());
   auto status = thin_pool().empty() ? std::nullopt : thin_status();
   if (!status) return {};
   bool is_data = status->is_out_of_space || percent_of(status->data_used, status->data_total) >= full_percent;
@@ -305,7 +341,8 @@ outcome<pool_space> lvm_store::space() {
 
 // Returns what has grown. Metadata comes first, since a lack of it damages the pool; LVM keeps a spare copy of it.
 outcome<std::string> lvm_store::enlarge_thin_pool(const thin_pool_status& status) {
-  constexpr uint64_t mib = 1 << 20, extent = 4 * mib;
+  constexpr uint64_t mib = 1 << 20;
+  const uint64_t extent = std::max<uint64_t>(extent_, mib);
   auto now = std::chrono::steady_clock::now();
   if (std::lock_guard lock{mutex_}; now < ask_for_space_at_ && !status.is_out_of_space) return "";
   auto free = TRY(group_.facts()).free;
@@ -325,10 +362,14 @@ outcome<std::string> lvm_store::enlarge_thin_pool(const thin_pool_status& status
 }
 
 pool_health lvm_store::check() {
-  auto unavailable = [](std::string why) { return pool_health{{{pool_trouble::unavailable, std::move(why)}}}; };
   if (!is_open_) return unavailable("The volume group is not active");
-  for (auto& disk : group_.disks())
-    if (access(disk.c_str(), F_OK) != 0) return unavailable("The disk " + disk + " is missing");
+  if (auto usable = follow_disks(); !usable) return unavailable(usable.error().message);
+  auto out = check_volumes();
+  if (group_.is_degraded()) out.troubles[pool_trouble::degraded] = group_.missing_disk_text();
+  return out;
+}
+
+pool_health lvm_store::check_volumes() {
   if (thin_pool().empty()) {
     auto trouble = snapshot_trouble();
     return trouble.empty() ? pool_health{} : pool_health{{{pool_trouble::degraded, trouble}}};

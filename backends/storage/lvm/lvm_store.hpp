@@ -63,6 +63,9 @@ private:
   std::optional<thin_pool_status> thin_status() const;
   outcome<std::string> enlarge_thin_pool(const thin_pool_status& status);
   outcome<void> require_space() const;
+  outcome<void> require_disks_of_pool(const std::string& thin);
+  outcome<void> follow_disks();
+  pool_health check_volumes();
 
   outcome<void> load_parts();
   outcome<lvm_part> find_part(const std::string& handle) const;
@@ -84,6 +87,8 @@ private:
   const pool_place place_;
   volume_group group_;
   std::atomic<bool> is_open_ = false;
+  std::atomic<uint64_t> extent_ = 4 << 20; // bytes
+  std::atomic<std::chrono::steady_clock::time_point> look_for_disks_at_ = {};
   std::shared_mutex naming_; // held shared while a name is in use, and exclusively while one changes
   mutable std::mutex mutex_; // guards all below
   std::string thin_pool_;    // empty: volumes are thick

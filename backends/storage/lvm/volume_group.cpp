@@ -1,5 +1,6 @@
 #include "backends/storage/lvm/volume_group.hpp"
 
+#include "backends/host/program_versions.hpp"
 #include "backends/storage/pool_disks.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/run_program.hpp"
@@ -17,9 +18,27 @@ namespace {
 
 // Guests' disks are never scanned. The daemon enlarges thin pools itself, and an archive of each change would pile up.
 // A discard could undo the clearing of extents. A RAID volume must not be activated without a disk that is only hidden.
-constexpr const char* lvm_settings =
-    "devices{scan_lvs=0 issue_discards=0} backup{archive=0} activation{monitoring=0 "
-    "thin_pool_autoextend_threshold=100 error_when_full=0 activation_mode=\"complete\"}";
+std::string lvm_settings(const std::string& filter, bool is_degraded) {
+  return "devices{scan_lvs=0 issue_discards=0" + filter +
+         "} backup{archive=0} activation{monitoring=0 thin_pool_autoextend_threshold=100 error_when_full=0 "
+         "activation_mode=\"" +
+         (is_degraded ? "degraded" : "complete") + "\"}";
+}
+
+// It lacks --devices, --devicesfile and --setautoactivation.
+bool is_old_lvm() { return is_older(version_of_program("lvm"), "2.03.12"); }
+
+std::string filter_of(const std::vector<std::string>& disks) {
+  std::string out = " hints=\"none\" filter=[";
+  for (const auto& disk : disks) {
+    out += "\"a|^";
+    for (char c : disk)
+      out +=
+          std::string_view{".+*?(){}$"}.find(c) == std::string_view::npos ? std::string{c} : std::string{'[', c, ']'};
+    out += "$|\",";
+  }
+  return out + "\"r|.*|\"]";
+}
 
 // All other commands refuse to write the metadata of a partial group. These would mark the unseen disks as missing.
 bool may_write_partial_group(const std::vector<std::string>& words) {
@@ -28,10 +47,13 @@ bool may_write_partial_group(const std::vector<std::string>& words) {
 }
 
 // Without `disks`, all disks of the host. Notices would be printed in the middle of a report.
-outcome<std::string> run_lvm(std::vector<std::string> words, const std::vector<std::string>& disks, int lock = -1) {
-  auto settings = std::string{lvm_settings} + (may_write_partial_group(words) ? " log{silent=0}" : " log{silent=1}");
-  words.insert(words.begin() + 1,
-               {"--config", settings, disks.empty() ? "--devicesfile" : "--devices", joined(disks, ",")});
+outcome<std::string> run_lvm(std::vector<std::string> words, const std::vector<std::string>& disks, int lock = -1,
+                             bool is_degraded = false) {
+  auto settings = lvm_settings(is_old_lvm() && !disks.empty() ? filter_of(disks) : "", is_degraded) +
+                  (may_write_partial_group(words) ? " log{silent=0}" : " log{silent=1}");
+  words.insert(words.begin() + 1, {"--config", settings});
+  if (!is_old_lvm())
+    words.insert(words.begin() + 1, {disks.empty() ? "--devicesfile" : "--devices", joined(disks, ",")});
   words.insert(words.begin(), "lvm");
   return run_program(std::move(words), {lock});
 }
@@ -53,17 +75,19 @@ uint64_t number_at(const config_map& row, std::string_view field) {
   return parse_number<uint64_t>(get(row, field)).value_or(0);
 }
 
-/// The disks of the host's groups with that name, by the group's UUID.
+constexpr const char* missing_disk = "[unknown]";
+
+/// The disks of the host's groups with that name, by the group's UUID. One that is only marked as missing is followed
+/// by `missing_disk`.
 outcome<std::map<std::string, std::vector<std::string>>> groups_named(const std::string& name) {
   std::map<std::string, std::vector<std::string>> out;
-  for (auto all = TRY(rows_of(run_lvm(report("pvs", "pv_name,vg_name,vg_uuid", ""), {}), "pv")); auto& row : all)
-    if (get(row, "vg_name") == name) out[row["vg_uuid"]].push_back(row["pv_name"]);
+  for (auto all = TRY(rows_of(run_lvm(report("pvs", "pv_name,vg_name,vg_uuid,pv_missing", ""), {}), "pv"));
+       auto& row : all) {
+    if (get(row, "vg_name") != name) continue;
+    out[row["vg_uuid"]].push_back(row["pv_name"]);
+    if (!row["pv_missing"].empty()) out[row["vg_uuid"]].emplace_back(missing_disk);
+  }
   return out;
-}
-
-outcome<void> check_no_disk_missing(const std::string& group, const std::vector<std::string>& disks) {
-  if (std::ranges::count(disks, "[unknown]") == 0) return {};
-  return fail(fault::wrong_state, "A disk of the volume group " + group + " is missing");
 }
 
 } // namespace
@@ -92,8 +116,8 @@ outcome<bool> volume_group::find_disks(const std::string& group, const std::stri
   if (groups.size() > 1) return fail(fault::wrong_state, "The host has several volume groups named " + group);
   name_ = group;
   if (groups.empty()) return false;
-  TRY(check_no_disk_missing(group, groups.begin()->second));
   std::tie(uuid_, disks_) = *groups.begin();
+  is_degraded_ = std::erase(disks_, missing_disk) > 0;
   return true;
 }
 
@@ -102,8 +126,8 @@ outcome<void> volume_group::refresh_disks() {
   std::lock_guard lock{mutex_};
   auto own = groups.find(uuid_);
   if (own == groups.end()) return fail(fault::wrong_state, "The volume group " + name_ + " is missing");
-  TRY(check_no_disk_missing(name_, own->second));
   disks_ = own->second;
+  is_degraded_ = std::erase(disks_, missing_disk) > 0;
   return {};
 }
 
@@ -131,9 +155,10 @@ outcome<void> volume_group::create(const config_map& config, const std::string& 
   auto metadata_mib = std::clamp<uint64_t>(bytes >> 27, 2, 128);
   auto lock = TRY(lock_for_change(place_));
   std::string group{get(config, "lvm.vg_name")};
-  TRY(run_lvm({"vgcreate", "--setautoactivation", "n", "--addtag", tag, "--metadatasize",
-               std::to_string(metadata_mib) + "m", group, device},
-              {device}, lock.get()));
+  std::vector<std::string> words{"vgcreate", "--addtag", tag, "--metadatasize", std::to_string(metadata_mib) + "m",
+                                 group,      device};
+  if (!is_old_lvm()) words.insert(words.end(), {"--setautoactivation", "n"});
+  TRY(run_lvm(std::move(words), {device}, lock.get()));
   auto created = TRY(rows_of(run_lvm(report("vgs", "vg_uuid", group), {device}), "vg"));
   if (created.size() != 1) return fail(fault::backend_failed, "LVM did not create the volume group " + group);
   std::lock_guard guard{mutex_};
@@ -166,11 +191,12 @@ std::optional<mapped_device> volume_group::mapped(const std::string& volume) con
 outcome<std::string> volume_group::run(std::vector<std::string> words) {
   auto locked = lock_for_change(place_); // a pool that is only looked at has no directory
   auto lock = locked ? std::move(*locked) : unique_fd{};
+  if (is_degraded_) TRY(refresh_disks()); // the disk may be back
   auto before = disks();
-  auto printed = run_lvm(words, before, lock.get());
+  auto printed = run_lvm(words, before, lock.get(), is_degraded_);
   if (printed || printed.error().code != fault::backend_failed || before.empty()) return printed;
   if (!refresh_disks() || disks() == before) return printed;
-  return run_lvm(std::move(words), disks(), lock.get());
+  return run_lvm(std::move(words), disks(), lock.get(), is_degraded_);
 }
 
 // LVM evaluates the selection under its lock of the group, so no vgextend comes in between. It exits with 0 if nothing
@@ -188,8 +214,14 @@ outcome<bool> volume_group::change_if_complete(std::vector<std::string> words, c
     TRY(refresh_disks());
   }
   if (number_at(TRY(group_row()), "vg_missing_pv_count") == 0) return false;
-  return fail(fault::backend_failed,
-              "A disk of the volume group " + name() + " is marked as missing; see pvs, and vgextend --restoremissing");
+  return fail(fault::backend_failed, missing_disk_text());
+}
+
+std::string volume_group::missing_disk_text() const {
+  return "A disk of the volume group " + name() +
+         " is missing, so no volume can be created, resized or freed; see pvs. "
+         "Replace it (vgextend, lvconvert --repair, vgreduce --removemissing), or if it is back, use vgextend "
+         "--restoremissing";
 }
 
 outcome<void> volume_group::change(std::vector<std::string> words) {

@@ -4,6 +4,7 @@
 #include "backends/storage/managed/part_store.hpp"
 #include "backends/storage/mounts.hpp"
 
+#include <atomic>
 #include <mutex>
 
 namespace troupe {
@@ -42,6 +43,9 @@ public:
 
   std::string name() const;
   std::vector<std::string> disks() const;
+  /// Whether the host lacked one of its disks at the last look-up. RAID volumes are then activated without it.
+  bool is_degraded() const { return is_degraded_; }
+  std::string missing_disk_text() const;
   std::string path_of(const std::string& volume) const { return name() + '/' + volume; }
   std::optional<mapped_device> mapped(const std::string& volume) const;
 
@@ -64,6 +68,7 @@ private:
   outcome<config_map> group_row();
 
   const pool_place place_;
+  std::atomic<bool> is_degraded_ = false;
   mutable std::mutex mutex_;
   std::string name_, uuid_;
   std::vector<std::string> disks_;

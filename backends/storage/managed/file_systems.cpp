@@ -1,5 +1,6 @@
 #include "backends/storage/managed/file_systems.hpp"
 
+#include "backends/host/program_versions.hpp"
 #include "backends/storage/btrfs/btrfs_format.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/run_program.hpp"
@@ -31,11 +32,16 @@ constexpr value_form block_mount_options{
     "string", "comma-separated mount options that name no other device or subvolume, without ro and errors=panic",
     are_block_options};
 
+std::string ext4_options_for_zeroed() {
+  return is_older(version_of_program("mkfs.ext4"), "1.47") ? "nodiscard,lazy_itable_init=1,lazy_journal_init=1"
+                                                           : "nodiscard,assume_storage_prezeroed=1";
+}
+
 outcome<void> create_file_system(const std::string& type, const std::string& device, bool is_zeroed, int lock) {
   std::vector<std::string> words{"mkfs." + type, "-q"};
   if (type == "ext4")
-    words.insert(words.end(), {"-F", "-m", "0", "-b", "4096", "-E",
-                               is_zeroed ? "nodiscard,assume_storage_prezeroed=1" : "nodiscard"});
+    words.insert(words.end(),
+                 {"-F", "-m", "0", "-b", "4096", "-E", is_zeroed ? ext4_options_for_zeroed() : "nodiscard"});
   else
     words.insert(words.end(), {"-f", "-K"});
   words.push_back(device);

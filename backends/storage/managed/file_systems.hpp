@@ -29,4 +29,7 @@ outcome<void> renew_btrfs_uuid(const std::string& device, int lock);
 /// The smallest size that each of them can be created with.
 uint64_t least_size_of(const std::string& type);
 
+/// The argument of `mkfs.ext4 -E` for a device that reads as zeros.
+std::string ext4_options_for_zeroed();
+
 } // namespace troupe

@@ -22,6 +22,10 @@ namespace {
 constexpr const char* source_link = "/.source"; // "DRIVER SOURCE", for a daemon that has lost its database
 constexpr const char* site_link = "/.site";     // "KEY=VALUE …", of the store's `site_keys`
 
+constexpr const char* maintenance_text = "It is in maintenance; unset its key maintenance to use it again";
+
+bool is_in_maintenance(const config_map& config) { return is_true(get(config, maintenance_key.key)); }
+
 outcome<unique_fd> lock_pool_directory(const pool_place& place, int how) {
   auto directory = TRY(open_directory(place.directory));
   while (flock(directory.get(), how) != 0)
@@ -74,6 +78,7 @@ managed_driver::managed_driver(storage_traits traits, pool_place place, config_m
 
 outcome<config_map> managed_driver::complete(config_map config) {
   TRY(check_pool_config(traits_.name, config));
+  if (is_in_maintenance(config)) return fail(fault::invalid, "A new storage pool cannot be in maintenance");
   config.insert_or_assign("volatile.fs_uuid", make_uuid_v4());
   return pool_->set_config(TRY(pool_->store->complete(std::move(config))));
 }
@@ -86,10 +91,26 @@ outcome<config_map> managed_driver::recognise(config_map config) {
 outcome<config_map> managed_driver::judge_change(const config_map& now, config_map wanted) const {
   auto checked = TRY(check_pool_change(traits_.name, now, std::move(wanted)));
   TRY(check_size_change(pool_->place, now, checked));
+  if (get(now, "size") != get(checked, "size") && (is_in_maintenance(now) || is_in_maintenance(checked)))
+    return fail(fault::wrong_state, "A storage pool in maintenance cannot be resized");
   return checked;
 }
 
+outcome<void> managed_driver::begin_maintenance() {
+  std::lock_guard no_removals{pool_->tidying};
+  for (auto& volume : pool_->index.all())
+    if (volume->users > 0)
+      return fail(fault::in_use,
+                  "The storage volume " + pool_->index.id_of(volume).name + " is in use; stop its instances first");
+  return pool_->store->is_responsive() ? take_down() : outcome<void>{};
+}
+
 outcome<void> managed_driver::adapt(const config_map& config) {
+  std::unique_lock lock{changing_, std::defer_lock};
+  if (is_in_maintenance(config) && !is_in_maintenance(pool_->config())) {
+    lock.lock();
+    TRY(begin_maintenance());
+  }
   pool_->store->adapt(pool_->set_config(config));
   return {};
 }
@@ -147,7 +168,8 @@ outcome<void> managed_driver::create() {
 
 outcome<void> managed_driver::open() {
   std::lock_guard lock{changing_};
-  auto troubles = has_settled_ ? check().troubles : decltype(pool_health::troubles){};
+  if (is_in_maintenance(pool_->config())) return fail(fault::wrong_state, maintenance_text);
+  auto troubles = has_settled_ ? find_troubles().troubles : decltype(pool_health::troubles){};
   if (has_settled_ && !troubles.contains(pool_trouble::unavailable) && !troubles.contains(pool_trouble::read_only))
     return {};
   TRY(prepare_directory());
@@ -203,11 +225,11 @@ outcome<pool_space> managed_driver::space() {
 }
 
 // The store is asked first: reading the catalog of a pool that hangs would hang too.
-pool_health managed_driver::check() {
+pool_health managed_driver::find_troubles() {
+  if (is_in_maintenance(pool_->config())) return {{{pool_trouble::unavailable, maintenance_text}}};
   auto health = pool_->store->check();
   if (health.troubles.contains(pool_trouble::unavailable)) return health;
-  if (auto lost = pool_->write_error(); !lost.empty())
-    health.troubles.emplace(pool_trouble::degraded, "A volume may have lost its last writes: " + lost);
+  if (auto lost = pool_->late_failure(); !lost.empty()) health.troubles.emplace(pool_trouble::degraded, lost);
   struct statvfs facts {};
   if (auto loaded = pool_->index.require_loaded(); !loaded)
     health.troubles.emplace(pool_trouble::unavailable, "The catalog of the pool is not mounted");
@@ -215,6 +237,12 @@ pool_health managed_driver::check() {
     health.troubles.emplace(pool_trouble::read_only, "The pool is read-only");
   else
     health.needs_tidying |= has_busy_trash_ || pool_->index.has_work();
+  return health;
+}
+
+pool_health managed_driver::check() {
+  auto health = find_troubles();
+  health.repairs = pool_->store->take_repairs();
   return health;
 }
 

@@ -38,6 +38,7 @@ public:
   bool is_sealed(const volume_id& id) override;
   outcome<void> rename_volume(const volume_id& from, const volume_id& to) override;
   outcome<void> destroy_volume(const volume_id& id) override;
+  void pass_on_settings(const volume_id& id, const volume_id& by) override;
   outcome<void> empty_trash() override;
   outcome<void> purge_trash() override;
   std::string maker_of(const volume_id& id) const override;
@@ -63,6 +64,8 @@ private:
   outcome<void> prepare_directory();
   outcome<void> load_catalog();
   outcome<void> take_down();
+  outcome<void> begin_maintenance();
+  pool_health find_troubles();
   outcome<void> remove_directory();
 
   const storage_traits traits_;

@@ -21,14 +21,14 @@ struct managed_pool {
     std::lock_guard lock{mutex_};
     return config_ = std::move(config);
   }
-  /// The last failed sync of a volume that was being unmounted, which no request waits for. Empty: none.
-  std::string write_error() const {
+  /// The last failure that no request could report, such as that of a sync at an unmount. Empty: none.
+  std::string late_failure() const {
     std::lock_guard lock{mutex_};
-    return write_error_;
+    return late_failure_;
   }
-  void set_write_error(std::string message) {
+  void set_late_failure(std::string message) {
     std::lock_guard lock{mutex_};
-    write_error_ = std::move(message);
+    late_failure_ = std::move(message);
   }
 
   const pool_place place;
@@ -39,7 +39,7 @@ struct managed_pool {
 private:
   mutable std::mutex mutex_;
   config_map config_;
-  std::string write_error_;
+  std::string late_failure_;
 };
 using managed_pool_ptr = std::shared_ptr<managed_pool>;
 

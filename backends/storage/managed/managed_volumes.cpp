@@ -135,6 +135,19 @@ outcome<void> managed_driver::destroy_volume(const volume_id& id) {
   return {};
 }
 
+void managed_driver::pass_on_settings(const volume_id& id, const volume_id& by) {
+  auto former = pool_->index.peek(id), next = pool_->index.peek(by);
+  if (!former || !next) return;
+  auto from = pool_->index.entry_of(former), to = pool_->index.entry_of(next);
+  for (auto part : {&volume_entry::files, &volume_entry::disk}) {
+    if ((from.*part).empty() || (to.*part).empty()) continue;
+    auto done = pool_->store->pass_on_settings(
+        {.handle = to.*part, .source = from.*part, .bytes = from.size, .options = from.options});
+    if (!done)
+      pool_->set_late_failure("The volume " + id.name + " has lost settings in a restore: " + done.error().message);
+  }
+}
+
 std::string managed_driver::maker_of(const volume_id& id) const {
   auto volume = pool_->index.find(id);
   if (!volume) return std::string{volume.error().code == fault::invalid ? "" : anybody};

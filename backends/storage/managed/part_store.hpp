@@ -117,6 +117,10 @@ public:
   virtual outcome<std::string> delegate(const part_request&) { return std::string{}; }
   /// Whether a container has created file systems below it, which its mount does not show.
   virtual outcome<bool> has_children(const std::string&) { return false; }
+  /// See `storage_driver::pass_on_settings`. `source` is the replaced part, and `bytes` its limit.
+  virtual outcome<void> pass_on_settings(const part_request&) { return {}; }
+  /// Returns what `open` has done to the pool since the last call.
+  virtual std::vector<std::string> take_repairs() { return {}; }
   /// Removes what `detach` could not.
   virtual void tidy() {}
   /// How a volume of another member gets into this one's catalog. Null: no other member reaches the pool.

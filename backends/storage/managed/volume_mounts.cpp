@@ -84,7 +84,7 @@ outcome<root_mount> attach_volume(managed_pool& pool, const held_volume& volume)
 // Another process may keep the file system alive after the unmount, and a snapshot must not miss its cached writes.
 void detach_volume(managed_pool& pool, managed_volume& volume) {
   if (auto flushed = volume.files && volume.files->device ? flush_volume(volume) : outcome<void>{}; !flushed)
-    pool.set_write_error(flushed.error().message);
+    pool.set_late_failure("A volume may have lost its last writes: " + flushed.error().message);
   if (auto was = std::exchange(volume.attached, std::nullopt); was && !was->path.empty()) free_mount_point(was->path);
   set_link(pool, volume, {});
   volume.is_delegated = false;

@@ -15,12 +15,15 @@ outcome<bool> remove_volume(managed_pool& pool, const std::shared_ptr<managed_vo
     std::lock_guard lock{volume->attaching};
     detach_volume(pool, *volume);
   }
-  bool is_gone = true;
+  outcome<bool> is_gone = true;
   auto is_in_catalog = [&](const std::string& handle) { return pool.index.references_to(handle) > 0; };
   auto entry = pool.index.entry_of(volume);
-  for (auto& handle : entry.parts())
-    if (TRY(pool.index.give_up_part(entry, handle))) is_gone &= TRY(pool.store->remove(handle, is_in_catalog));
-  if (is_gone) TRY(pool.index.forget(volume));
+  for (auto& handle : entry.parts()) {
+    if (!TRY(pool.index.give_up_part(entry, handle))) continue;
+    auto removed = pool.store->remove(handle, is_in_catalog);
+    if (!removed || is_gone.value_or(false)) is_gone = removed;
+  }
+  if (is_gone.value_or(false)) TRY(pool.index.forget(volume));
   return is_gone;
 }
 

@@ -34,6 +34,17 @@ else
 end
 return out)";
 
+constexpr const char* labelled_program = R"(
+local arguments, out = ..., {}
+if not zfs.exists(arguments.dataset) then return out end
+for snapshot in zfs.list.snapshots(arguments.dataset) do
+  local label = zfs.get_prop(snapshot, arguments.property)
+  if label or string.find(snapshot, "@%x+%-") then
+    out[snapshot] = {txg = tostring((zfs.get_prop(snapshot, "createtxg"))), label = label or ""}
+  end
+end
+return out)";
+
 constexpr const char* descendants_program = R"(
 local arguments, out = ..., {}
 local queue = {arguments.dataset}
@@ -149,6 +160,24 @@ outcome<std::vector<zfs_snapshot_facts>> zfs_calls::snapshots(const std::string&
     for (auto& clone : facts["clones"].items()) added.clones.push_back(clone.key());
   }
   std::ranges::sort(out, {}, &zfs_snapshot_facts::txg);
+  return out;
+}
+
+outcome<std::vector<std::pair<std::string, std::string>>> zfs_calls::labelled_snapshots(const std::string& dataset,
+                                                                                        const std::string& property) {
+  auto answer = call(program_request("read", labelled_program, dataset, {{"property", property}}),
+                     "Cannot list the snapshots of " + dataset, -1, change_deadline);
+  std::vector<std::pair<std::string, std::string>> out;
+  if (is_read_only(answer)) {
+    auto listed = TRY(
+        run({"zfs", "list", "-H", "-d", "1", "-t", "snapshot", "-s", "createtxg", "-o", "name," + property, dataset}));
+    for (auto line : split_nonempty(listed, '\n'))
+      if (auto row = split(line, '\t'); row.size() == 2) out.emplace_back(row[0], row[1]);
+    return out;
+  }
+  const auto all = TRY(std::move(answer));
+  for (const auto& each : all.items()) out.emplace_back(each.key(), each.value().value("label", ""));
+  std::ranges::sort(out, {}, [&](auto& one) { return parse_number<uint64_t>(all[one.first].value("txg", "")); });
   return out;
 }
 

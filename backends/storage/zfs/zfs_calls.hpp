@@ -41,6 +41,10 @@ public:
   outcome<void> set_user_properties(const std::string& root, std::span<const zfs_property> properties);
   /// Oldest first. For a snapshot: only itself.
   outcome<std::vector<zfs_snapshot_facts>> snapshots(const std::string& dataset);
+  /// The names and values of those snapshots that have that user property or may be named by a handle, oldest first.
+  /// It costs far less for each of the others than `zfs list`.
+  outcome<std::vector<std::pair<std::string, std::string>>> labelled_snapshots(const std::string& dataset,
+                                                                               const std::string& property);
   /// All datasets below it. With a `suffix` such as "@one": their snapshots of that name.
   outcome<std::vector<std::string>> descendants(const std::string& dataset, const std::string& suffix);
   /// Whether a change has timed out since the last call. It may have been made all the same.

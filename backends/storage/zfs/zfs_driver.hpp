@@ -20,6 +20,7 @@ inline constexpr config_key zfs_keys[] = {
      "A disk, or an empty zpool or dataset; cannot be changed. A missing dataset is created. If unset, a loop file",
      {.per_member = true}},
     loop_size_key,
+    maintenance_key,
     source_wipe_key,
     {"zfs.clone_copy", forms::text, "true", "Whether a copy is a clone; with false or rebase its data is copied",
      {.choices = "true false rebase"}},

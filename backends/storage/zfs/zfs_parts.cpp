@@ -50,6 +50,26 @@ nlohmann::json first_properties(const part_request& part) {
   return limits;
 }
 
+/// The name, type, volmode, zoned and label of each dataset that may be a part, oldest first, and then of their
+/// snapshots.
+outcome<std::vector<std::vector<std::string>>> list_parts(zfs_calls& calls, const std::string& root) {
+  auto fields = std::string{"name,type,volmode,zoned,"} + dataset_property;
+  auto listed = TRY(calls.run(
+      {"zfs", "list", "-H", "-p", "-d", "3", "-t", "filesystem,volume", "-s", "createtxg", "-o", fields, root}));
+  std::vector<std::vector<std::string>> out, snapshots;
+  for (auto line : split_nonempty(listed, '\n')) {
+    auto row = split(line, '\t');
+    if (row.size() != 5 || !row[0].starts_with(root + '/')) continue;
+    auto own = row[0].substr(root.size() + 1);
+    if (std::ranges::count(own, '/') != (own.starts_with("deleted/") ? 2 : 1)) continue;
+    out.emplace_back(row.begin(), row.end());
+    for (auto all = TRY(calls.labelled_snapshots(out.back()[0], snapshot_property)); auto& [name, label] : all)
+      snapshots.push_back({name, "snapshot", "", "", label});
+  }
+  std::ranges::move(snapshots, std::back_inserter(out));
+  return out;
+}
+
 } // namespace
 
 bool is_handle(std::string_view name) {
@@ -67,27 +87,18 @@ bool is_zfs_component(std::string_view name) {
 outcome<void> zfs_store::load_parts() {
   std::unique_lock naming{naming_};
   auto root = base();
-  auto fields = std::string{"name,type,volmode,zoned,"} + dataset_property + ',' + snapshot_property;
-  auto listed =
-      TRY(calls_.run({"zfs", "list", "-H", "-p", "-d", "4", "-t", "all", "-s", "createtxg", "-o", fields, root}));
-  std::vector<std::vector<std::string_view>> rows;
-  for (auto line : split_nonempty(listed, '\n'))
-    if (auto row = split(line, '\t'); row.size() == 6 && row[0].starts_with(root + '/')) rows.push_back(std::move(row));
-  std::stable_partition(rows.begin(), rows.end(), [](auto& row) { return !is_snapshot_name(row[0]); });
+  auto rows = TRY(list_parts(calls_, root));
   std::lock_guard lock{mutex_};
   auto before = std::exchange(parts_, {});
   handles_.clear();
   for (auto& row : rows) {
-    std::string name{row[0]};
-    auto own = dataset_of(name).substr(root.size() + 1);
-    if (std::ranges::count(own, '/') != (own.starts_with("deleted/") ? 2 : 1)) continue;
-    if (own.starts_with("deleted/views/") && !is_snapshot_name(name)) {
+    const auto &name = row[0], &label = row[4];
+    if (name.starts_with(root + "/deleted/views/") && !is_snapshot_name(name)) {
       unused_views_.insert(name);
       continue;
     }
-    auto label = row[is_snapshot_name(name) ? 5 : 4];
     bool is_labelled = is_handle(label) && !is_handle(last_component(name));
-    auto handle = is_labelled ? std::string{label} : last_component(name);
+    auto handle = is_labelled ? label : last_component(name);
     zfs_part part{name, row[1] == "volume", is_labelled, row[2] == "dev", row[3] == "on"};
     if (auto dataset = handles_.find(dataset_of(name)); dataset != handles_.end()) {
       part.is_zvol = parts_[dataset->second].is_zvol;
@@ -255,7 +266,7 @@ void zfs_store::tidy() {
   auto views = std::exchange(unused_views_, {});
   lock.unlock();
   std::erase_if(views, [&](auto& view) {
-    auto gone = calls_.change({{"call", "destroy"}, {"name", view}}, "Cannot destroy " + view);
+    auto gone = destroy_view(view);
     return gone || gone.error().code != fault::in_use;
   });
   lock.lock();
@@ -377,6 +388,8 @@ outcome<bool> zfs_store::keep_for_snapshots(const std::string& handle,
   if (std::ranges::count(clones, part.was_named) > 0) clones = {part.was_named};
   if (clones.size() == 1 && !part.name.starts_with(deleted + "images/") && TRY(promote(clones[0], part.name)))
     return true;
+  auto is_own = [&](auto& snapshot) { return is_taken(part.name + '@' + last_component(snapshot.name)); };
+  if (!std::ranges::all_of(snapshots, is_own)) return outlast_foreign_snapshots(handle);
   if (part.is_rolled_back) return false;
   auto newest = part.name + '@' + last_component(snapshots.back().name);
   TRY(calls_.change({{"call", "rollback"}, {"name", part.name}, {"other", newest}},

@@ -5,6 +5,7 @@
 #include "backends/storage/zfs/zfs_driver.hpp"
 #include "backends/storage/zfs/zfs_store.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/host_programs.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
@@ -49,8 +50,8 @@ nlohmann::json properties_of_own(const config_map& config, std::string_view data
 std::string stored_guid(const std::string& file) { return std::string{trimmed(read_whole_file(file).value_or(""))}; }
 
 outcome<void> hide_zvols(const config_map& config) {
-  return hide_from_udev(uuid_of(config), "KERNEL==\"zd*\", PROGRAM==\"/lib/udev/zvol_id $devnode\", RESULT==\"" +
-                                             base_of(config) + "/*\"");
+  return hide_from_udev(uuid_of(config), "KERNEL==\"zd*\", PROGRAM==\"" + find_program("zvol_id") +
+                                             " $devnode\", RESULT==\"" + base_of(config) + "/*\"");
 }
 
 } // namespace
@@ -138,12 +139,48 @@ outcome<std::string> zfs_store::zpool_in(const std::string& device) {
   return at == label.npos ? "" : std::string{split(std::string_view{label}.substr(at), '\'')[1]};
 }
 
+void zfs_store::note_repair(std::string text) {
+  std::lock_guard lock{mutex_};
+  repairs_.push_back(std::move(text));
+}
+
+std::vector<std::string> zfs_store::take_repairs() {
+  std::lock_guard lock{mutex_};
+  return std::exchange(repairs_, {});
+}
+
+void zfs_store::adapt(const config_map& config) {
+  if (is_true(get(config, maintenance_key.key))) was_open_ = false;
+}
+
+// It resets the error counters, so the event has them.
+outcome<void> zfs_store::resume(const std::string& zpool) {
+  const program_options briefly{.deadline = std::chrono::seconds{30}};
+  if (!was_cleared_.exchange(true))
+    note_repair("Running zpool clear on the suspended zpool " + zpool + ". Its status was:\n" +
+                run_program({"zpool", "status", zpool}, briefly).value_or("unknown"));
+  return run_program({"zpool", "clear", zpool}, briefly).map([](auto&&) {});
+}
+
+outcome<void> zfs_store::load_key() {
+  auto property = [&](const char* name, const std::string& of) {
+    return calls_.run({"zfs", "get", "-H", "-o", "value", name, of});
+  };
+  if (TRY(property("keystatus", base())) != "unavailable") return {};
+  auto root = TRY(property("encryptionroot", base()));
+  if (TRY(property("keylocation", root)) == "prompt")
+    return fail(fault::wrong_state, "The dataset " + base() + " is encrypted; run: zfs load-key " + root);
+  TRY(calls_.run({"zfs", "load-key", root}));
+  note_repair("Loaded the key of " + root);
+  return {};
+}
+
 // False: the zpool cannot be found.
 outcome<bool> zfs_store::import(const config_map& config) {
   auto zpool = zpool_of(base_of(config));
   if (zfs_version().empty()) return fail(fault::wrong_state, "The ZFS module is not available for the running kernel");
   if (auto state = state_of_zpool(zpool); !state.empty()) {
-    if (state == "SUSPENDED") TRY(run_program({"zpool", "clear", zpool}, {.deadline = std::chrono::seconds{30}}));
+    if (state == "SUSPENDED") TRY(resume(zpool));
     return true;
   }
   std::vector<std::string> words{"zpool", "import", "-N"};
@@ -153,8 +190,12 @@ outcome<bool> zfs_store::import(const config_map& config) {
   }
   auto guid = stored_guid(guid_file());
   words.push_back(guid.empty() || get(config, "source") == loop_file_of(place_) ? zpool : guid);
+  if (was_open_)
+    return fail(fault::wrong_state,
+                "The zpool " + zpool + " was exported; to use it again, run: " + joined(words, " "));
   auto imported = calls_.run(std::move(words));
   if (!imported && imported.error().message.find("no such pool available") != std::string::npos) return false;
+  if (imported) note_repair("Imported the zpool " + zpool);
   return imported.map([](auto&&) { return true; });
 }
 
@@ -228,12 +269,14 @@ outcome<void> zfs_store::open(const config_map& config, const std::string& catal
   auto guid = TRY(calls_.run({"zpool", "list", "-H", "-o", "guid", zpool_of(base())}));
   if (trimmed(guid) != stored_guid(guid_file())) TRY(replace_file(guid_file(), guid));
   TRY(load_parts());
-  auto mounted = mount_catalog(base() + catalog_dataset, "zfs", catalog);
-  if (mounted || get(TRY(calls_.properties(base(), "keystatus")), "keystatus") != "unavailable") return mounted;
-  return fail(fault::wrong_state, "The dataset " + base() + " is encrypted, and its key is not loaded (zfs load-key)");
+  was_open_ = true;
+  was_cleared_ = false;
+  auto mount = [&] { return mount_catalog(base() + catalog_dataset, "zfs", catalog); };
+  return mount() ? outcome<void>{} : load_key().and_then(mount);
 }
 
 outcome<void> zfs_store::close(const config_map& config) {
+  was_open_ = false;
   auto name = base_of(config);
   bool exports = is_true(value_or_default(zfs_keys, config, "zfs.export")) && name == zpool_of(name);
   if (!exports || state_of_zpool(name).empty() || TRY(owners_below(name, 0))[name] != uuid_of(config)) return {};
@@ -258,6 +301,7 @@ outcome<void> zfs_store::require_no_parts(const std::string& root) {
 
 // Datasets of others stay, and with them the datasets, the zpool and the loop file that they are in.
 outcome<void> zfs_store::destroy(const config_map& config) {
+  was_open_ = false;
   auto root = base_of(config);
   bool is_loop = get(config, "source") == loop_file_of(place_);
   remove_udev_rule(uuid_of(config));

@@ -16,8 +16,8 @@ inline constexpr const char* catalog_dataset = "/troupe";
 
 /// Parts are datasets, zvols and their snapshots. A part is found by a user property that holds its handle, or by a
 /// name that is its handle; a new dataset has such a name, so that creating it is one transaction.
-/// The pool's calls are in zfs_pool.cpp, those of parts in zfs_parts.cpp and zfs_delegation.cpp, and
-/// those of a takeover in zfs_takeover.cpp.
+/// The pool's calls are in zfs_pool.cpp, those of parts in zfs_parts.cpp and zfs_delegation.cpp, those
+/// of a takeover in zfs_takeover.cpp, and what concerns the snapshots and properties of others in zfs_foreign.cpp.
 class zfs_store final : public part_store {
 public:
   explicit zfs_store(pool_place place) : place_{place}, calls_{std::move(place)} {}
@@ -32,6 +32,8 @@ public:
   outcome<void> grow(const config_map& config) override;
   outcome<pool_space> space() override;
   pool_health check() override;
+  void adapt(const config_map& config) override;
+  std::vector<std::string> take_repairs() override;
   bool is_responsive() const override;
 
   bool needs_block(const config_map& options) const override { return is_true(get(options, "zfs.block_mode")); }
@@ -49,6 +51,7 @@ public:
   outcome<std::string> delegate(const part_request& wanted) override;
   outcome<bool> has_children(const std::string& handle) override;
   void tidy() override;
+  outcome<void> pass_on_settings(const part_request& part) override;
   std::unique_ptr<volume_streams> make_streams(const std::shared_ptr<managed_pool>& pool) override;
 
   outcome<void> adopt(const config_map& config, const std::string& catalog,
@@ -77,6 +80,9 @@ public:
 private:
   outcome<void> complete_dataset(config_map& config);
   outcome<bool> import(const config_map& config);
+  outcome<void> resume(const std::string& zpool);
+  outcome<void> load_key();
+  void note_repair(std::string text);
   outcome<std::string> zpool_in(const std::string& device);
   outcome<void> require_no_parts(const std::string& root);
   outcome<void> create_base(const config_map& config);
@@ -94,6 +100,9 @@ private:
   outcome<attached_part> attach_view(const std::string& snapshot);
   outcome<bool> remove_snapshot(const std::string& handle, const zfs_part& part);
   outcome<bool> keep_for_snapshots(const std::string& handle, const std::vector<zfs_snapshot_facts>& snapshots);
+  outcome<bool> outlast_foreign_snapshots(const std::string& handle);
+  outcome<void> erase_contents(const std::string& handle);
+  outcome<void> destroy_view(const std::string& view);
   outcome<bool> promote(const std::string& clone, const std::string& origin);
   bool is_zoned(const std::string& dataset) const;
 
@@ -105,12 +114,15 @@ private:
 
   const pool_place place_;
   zfs_calls calls_;
+  std::atomic<bool> was_open_ = false;         // so if the zpool is gone, an administrator has exported it
+  std::atomic<bool> was_cleared_ = false;      // since it was last suspended
   std::shared_mutex naming_;                   // held shared while a name is in use, and exclusively while one changes
   mutable std::mutex mutex_;                   // guards all below
   std::string base_;                           // zfs.pool_name
   std::map<std::string, zfs_part> parts_;      // by handle
   std::map<std::string, std::string> handles_; // by name
   std::set<std::string> unused_views_;
+  std::vector<std::string> repairs_;
 };
 
 /// Whether ZFS accepts it as one component of a name.
