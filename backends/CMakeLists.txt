@@ -21,8 +21,8 @@ troupe_compile_fast(troupe_backends)
 troupe_prelude(troupe_backends base <messages/prelude.hpp>)
 troupe_replaceable(backup/restic.cpp cloud/ceph_admin.cpp cloud/components.cpp cloud/host_disks.cpp
   storage/run_program.cpp storage/storage_drivers_here.cpp)
-# The daemon knows only the version of liblxc. Only QEMU of the host's own architecture can use KVM.
-target_compile_definitions(troupe_backends PRIVATE TROUPE_LIBLXC_VERSION="${lxc_VERSION}" TROUPE_HOST_ARCHITECTURE="${CMAKE_SYSTEM_PROCESSOR}")
+# Only QEMU of the host's own architecture can use KVM.
+target_compile_definitions(troupe_backends PRIVATE TROUPE_HOST_ARCHITECTURE="${CMAKE_SYSTEM_PROCESSOR}")
 
 add_subdirectory(instance/agent)
 

@@ -152,9 +152,10 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   open_log(dir->logs + "/troupe.log", config.debug);
   static_cast<void>(raise_open_files());
   auto programs = std::filesystem::read_symlink("/proc/self/exe").parent_path().string();
-  auto containers = make_lxc_driver({programs + "/troupe-lxc", dir->lxc, "troupe-" + dir->id, config.lxcfs});
-  auto machines =
-      make_qemu_driver({programs + "/troupe-qemu", dir->machines, "troupe-" + dir->id, programs + "/troupe-agent"});
+  lxc_place of_containers{programs + "/troupe-lxc", dir->lxc, "troupe-" + dir->id, config.lxcfs};
+  auto containers = make_lxc_driver(of_containers);
+  auto machines = make_qemu_driver(
+      {programs + "/troupe-qemu", dir->machines, "troupe-" + dir->id, programs + "/troupe-agent", of_containers.cpus});
   if (config.clear_host && !std::filesystem::exists(dir->database + "/cluster.mdb"))
     return clear_host_by_traces(*dir, *containers, *machines);
   auto lost = look_for_losses(dir->database);

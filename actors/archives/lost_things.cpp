@@ -6,6 +6,7 @@
 #include "actors/storage/volume_owner.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "backends/image/bounded_yaml.hpp"
+#include "messages/config_key.hpp"
 #include "messages/json_read.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -68,6 +69,7 @@ struct own_key {
 constexpr own_key own_keys[] = {
     {"volatile.uuid", is_an_uuid},
     {"volatile.base_image", is_hash},
+    {"volatile.machine_type.id", is_config_key},
     {"volatile.apply_template", is_template_event},
     {"volatile.cloud-init.instance-id", is_identity},
     {".hwaddr", is_mac},

@@ -83,7 +83,9 @@ bool is_required(const config_map& device) {
 
 outcome<void> check_devices(const device_map& devices) {
   for (auto& [name, device] : devices) {
-    TRY(check_plain_name("Device", name));
+    auto plain = name; // the other types name files after a device
+    if (has_word("disk none proxy unix-block unix-char", get(device, "type"))) std::ranges::replace(plain, '/', '_');
+    TRY(check_plain_name("Device", plain));
     for (auto& [key, value] : device) {
       TRY(check_key(key));
       TRY(check_text("devices." + name + "." + key, value));

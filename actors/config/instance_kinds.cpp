@@ -14,7 +14,7 @@ constexpr std::string_view container_keys =
     "raw.seccomp security.idmap.* security.nesting security.privileged security.protection.shift security.syscalls.*";
 constexpr std::string_view vm_keys =
     "agent.nic_config boot.debug_edk2 boot.emulation boot.mode boot.profile limits.cpu.pin_strategy "
-    "limits.max_bus_ports "
+    "boot.machine_type limits.max_bus_ports "
     "limits.memory.hotplug limits.memory.hugepages migration.stateful raw.qemu* security.agent.metrics security.csm "
     "security.iommu security.secureboot security.sev* smbios11.*";
 

@@ -144,6 +144,7 @@ nic_plan plan_of(const nic_facts& nic) {
   if (nic.kind == nic_kind::sriov) plan.parent = function_name(nic.hwaddr);
   plan.device = nic.device;
   plan.bus = get(nic.config, "io.bus");
+  plan.boot_priority = parse_number<int>(get(nic.config, "boot.priority"));
   plan.addresses = inner_addresses(nic);
   plan.gateways = inner_gateways(nic);
   if (nic.kind == nic_kind::ipvlan) plan.mode = option_of(nic.config, "mode");

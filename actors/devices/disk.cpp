@@ -50,7 +50,7 @@ constexpr config_key disk_options[] = {
     {"required", forms::boolean, "true", "Whether a missing source prevents the start"},
     {"shift", forms::boolean, "false", "Whether the IDs on disk are mapped to the instance's"},
     {"size", forms::size, "", "Size of a tmpfs, or of the root disk, which is resized immediately"},
-    {"size.state", forms::size, "", "Quota of the state volume", {.refused = vm_option}},
+    {"size.state", forms::size, "", "No effect: the volume of a VM grows to hold its saved state", {.when = applies::in_place}},
     {"source", forms::text, "",
      "Absolute path on the host (a directory, a file, or a block device whose file system is mounted), tmpfs:, "
      "ceph:POOL/IMAGE, cephfs:FILE_SYSTEM/PATH, or with a pool the name of a custom volume; for VMs also "

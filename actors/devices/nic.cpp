@@ -74,7 +74,8 @@ constexpr key_traits bridged{.kinds = "nic-bridged"}, routed{.kinds = "nic-route
 // clang-format off
 constexpr config_key nic_options[] = {
     {"acceleration", forms::text, "none", "Hardware offload, which is not supported", {.kinds = "nic-ovn", .choices = "none"}},
-    {"boot.priority", forms::integer, "", "Network boot", {.refused = vm_option}},
+    {"boot.priority", forms::whole, "", "VMs: boot from the network, before disks and NICs of a lower priority",
+     {.when = applies::in_place, .kinds = "nic-bridged nic-macvlan nic-ovn nic-p2p nic-routed"}},
     {"gvrp", forms::boolean, "false", "Register the VLAN with the network's switches (GVRP)", {.kinds = on_vlans}},
     {"host_name", forms::interface_name, "", "Name of the host-side interface. If unset, one is generated and kept",
      {.kinds = "nic-bridged nic-ovn nic-p2p nic-routed"}},

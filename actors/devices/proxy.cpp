@@ -51,7 +51,7 @@ std::vector<std::string> proxy_command(const host_device& it) {
           it.is("proxy_protocol") ? "header" : "plain",
           option("uid") + ":" + option("gid") + ":" + option("mode"),
           option("security.uid") + ":" + option("security.gid"),
-          std::to_string(who.ids.size > 0 ? who.ids.host : 0)};
+          std::to_string(who.ids.size > 0 ? std::max(who.ids.host, 1U) : 0)};
 }
 
 // One line: empty when it listens, else why it cannot.

@@ -69,7 +69,7 @@ std::vector<std::string> command_of(services& with, const std::string& key, cons
           "file=/dev/null,level=0,prefix=troupe-" + with.dir.id + "-" + key + "." + name};
 }
 
-uid_t user_of(const live_instance& it) { return it.ids.size > 0 ? it.ids.host : nobody_uid; }
+uid_t user_of(const live_instance& it) { return it.ids.size > 0 && it.ids.host > 0 ? it.ids.host : nobody_uid; }
 
 outcome<unique_fd> open_state(const fs::path& directory, uid_t owner) {
   auto state = directory / "state";

@@ -52,7 +52,9 @@ status_record status_of(const services& with, const snapshot& records, const spe
     auto effective = with_ports(records, expand(records, is));
     auto live = live_part(effective);
     bool machine = is.getType() == schema::InstanceType::VIRTUAL_MACHINE;
-    auto ids = machine ? id_range{is.getIdmapBase(), is.getIdmapSize()} : ids_of(found.leader);
+    id_range ids{is.getIdmapBase(), is.getIdmapSize()};
+    if (!machine && with_mapped_root(ids, get(effective.config, "raw.idmap")).host == ids.host)
+      ids = ids_of(found.leader);
     if (auto own = id_exceptions(with.ids, ids, effective.config); !machine && !own.empty())
       live.config["raw.idmap"] = own;
     return status_record::make([&](schema::InstanceStatus::Builder s) {

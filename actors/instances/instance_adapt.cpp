@@ -16,6 +16,7 @@
 #include "actors/records/network_records.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_move.hpp"
+#include "backends/instance/id_maps.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -198,7 +199,8 @@ std::string table_of(const instance_data& me) { return "troupe-" + me.with.dir.i
 
 live_instance live_instance_of(const instance_data& me) {
   return me.status.read([&](schema::InstanceStatus::Reader s) {
-    return live_instance{me.key(), s.getLeader(), {s.getIdmapBase(), s.getIdmapSize()}};
+    return live_instance{me.key(), s.getLeader(),
+                         with_mapped_root({s.getIdmapBase(), s.getIdmapSize()}, get(me.live.config, "raw.idmap"))};
   });
 }
 

@@ -18,6 +18,7 @@
 #include "backends/instance/lxc/lxc_config.hpp"
 #include "backends/instance/qemu/guest_hardware.hpp"
 #include "messages/architecture_table.hpp"
+#include "messages/config_key.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -63,7 +64,8 @@ spec_change read_change(const instance_data& me, schema::InstanceSpec::Reader is
   // The server keeps its own state: what a client sends back of it, or makes up, is not taken, except a MAC it chooses.
   std::erase_if(config, [](auto& entry) { return entry.second.empty() || is_servers_own(entry.first); });
   for (auto& [key, value] : own)
-    if (key.starts_with("volatile.") || (key == "image.vm_layout" && put.getRestore().size() == 0))
+    if (key.starts_with("volatile.") ||
+        (has_word("image.vm_layout image.vm_serials", key) && put.getRestore().size() == 0))
       config.try_emplace(key, value);
   if (put.getRestore().size() > 0) record_disk_idmap(config, get(to_map(put.getConfig()), disk_idmap_key));
   out.wanted = {me.project, me.name, me.type, to_vector(profiles), std::move(config), std::move(devices), me.id()};

@@ -166,7 +166,8 @@ config_map config_of(schema::CreateInstance::Reader post, const admitted_instanc
   // A new VM gets LXD's hardware layout, and one that LXD sends has it already. Copies keep the layout of their source.
   bool from_lxd = from.comes && to_map(post.getConfig()).contains("volatile.vsock_id");
   if (it.type == schema::InstanceType::VIRTUAL_MACHINE && ((!from.from && !from.comes) || from_lxd))
-    config.emplace("image.vm_layout", "lxd");
+    config.insert({{"image.vm_layout", "lxd"},
+                   {qemu::vm_serials_key, from_lxd ? qemu::serials_of_foreign(to_map(post.getConfig())) : "lxd"}});
   if (!from.base_image.empty()) config["volatile.base_image"] = from.base_image;
   if (from.from) record_disk_idmap(config, from.from->disk_idmap);
   config["volatile.uuid"] = from.uuid.empty() ? make_uuid_v4() : from.uuid;

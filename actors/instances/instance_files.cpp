@@ -62,6 +62,7 @@ void locate_pinned(const instance_ptr& me, const reply_promise<root_reply>& prom
       found->ids = {s.getIdmapBase(), s.getIdmapSize()};
       exceptions = get(to_map(s.getConfig()), "raw.idmap");
     });
+  if (up) found->ids = with_mapped_root(found->ids, exceptions);
   found->ids.size = count_ids(found->ids, exceptions);
   auto located = [promise, found](const outcome<root_mount_ptr>& root) {
     if (!root) return promise.deliver(root.error());

@@ -8,12 +8,15 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/trash_records.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "backends/image/archives.hpp"
+#include "backends/instance/qemu/guest_hardware.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "messages/try.hpp"
+#include "persist/log_record.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <set>
@@ -53,6 +56,12 @@ taken_things find_taken(const snapshot& records) {
     });
     return true;
   });
+  for (const auto& entry : all_trash(records))
+    entry.read([&](schema::TrashEntry::Reader e) {
+      if (e.getType() == "instance")
+        out.addresses.insert(
+            config_in(spec_record::from_bytes(to_string(e.getRecords()[0].getValue())))["volatile.uuid"]);
+    });
   return out;
 }
 
@@ -163,6 +172,19 @@ void keep_self(const services& with, const snapshot& records, schema::InstanceSp
   spec.setIdmapSize(found.ids.size);
 }
 
+// A VM learns by its generation ID that it has gone back in time.
+spec_record with_identity_of_backup(const spec_record& record, const backup_description& what,
+                                    const taken_things& taken) {
+  auto former = config_in(what.instance), config = config_in(record);
+  taken.leave_to_others(former);
+  config.insert(former.extract(qemu::machine_type_key));
+  if (is_uuid(former["volatile.uuid"])) {
+    auto fresh = std::exchange(config["volatile.uuid"], former["volatile.uuid"]);
+    if (what.is_machine()) config[qemu::generation_key] = fresh;
+  }
+  return with_config(record, config);
+}
+
 // Adds what a request to create an instance cannot say: its age, its saved state and its volume's notes.
 spec_record complete_record(saga& plan, const services& with, const snapshot& records, const import_backup& request,
                             const taken_things& taken, const volume_notes& notes) {
@@ -177,6 +199,7 @@ spec_record complete_record(saga& plan, const services& with, const snapshot& re
   });
   record = with_notes(record, notes);
   if (!request.found) record = with_recorded_idmap(record, get(request.index->idmaps, ""));
+  if (!request.found) record = with_identity_of_backup(record, request.index->what, taken);
   at->value = std::string{record.bytes()};
   return record;
 }
@@ -206,7 +229,8 @@ outcome<std::shared_ptr<saga>> plan_import(const services& with, const import_ba
   taken.leave_to_others(to.config);
   if (auto done = apply_changes(records, in, request, to); !done) return tl::unexpected{done.error()};
   if (to.type == schema::InstanceType::VIRTUAL_MACHINE) // only LXD's backups have a vsock id
-    to.config.emplace("image.vm_layout", to.config.contains("volatile.vsock_id") ? "lxd" : "legacy");
+    to.config.insert({{"image.vm_layout", to.config.contains("volatile.vsock_id") ? "lxd" : "legacy"},
+                      {qemu::vm_serials_key, qemu::serials_of_foreign(to.config)}});
   auto plan = plan_recreate(with, {creation_of(request, to), request.head}, id);
   if (!plan) return plan;
   auto& work = **plan;

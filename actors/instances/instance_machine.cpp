@@ -13,6 +13,7 @@ struct news_row {
   bool is_end = false; // the machine is about to end because of it
 };
 constexpr news_row rows[] = {
+    {"allocating", "instance-starting"},
     {"agent-started", "instance-agent-started"},
     {"agent-stopped", "instance-agent-stopped"},
     {"disk-error", "", &warnings::failing_disk},

@@ -21,6 +21,7 @@
 #include "actors/records/network_records.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/transfer_steps.hpp"
+#include "backends/instance/qemu/guest_hardware.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "messages/far_time.hpp"
 #include "messages/try.hpp"
@@ -76,14 +77,22 @@ void boot_failed(const instance_ptr& me, const boot_request& request, error why)
   close_guest_door(me, [promise = request.promise, why] { promise.deliver(why); });
 }
 
+void record_machine_type(const instance_ptr& me, const std::string& type, config_map& config) {
+  constexpr warning_kind changed_type{"Machine type of a VM has changed", schema::Warning::Severity::LOW};
+  if (auto former = std::exchange(config[qemu::machine_type_key], type); !former.empty() && former != type)
+    raise_warning(me->with, changed_type, me->project, me->url(),
+                  "It has started as " + type + " instead of " + former);
+}
+
 // After a start, the pending template is applied, a saved state is obsolete, and the files may have been shifted.
-void add_record_after_boot(const instance_ptr& me, const id_range& ids, batch& to) {
+void add_record_after_boot(const instance_ptr& me, const id_range& ids, const std::string& machine_type, batch& to) {
   auto records = me->with.db.read();
   auto spec = own_instance(records, me->id());
   if (!spec) return;
   auto config = spec->read([](auto s) { return to_map(s.getConfig()); });
   auto before = config;
   config.erase("volatile.apply_template");
+  if (!machine_type.empty()) record_machine_type(me, machine_type, config);
   auto maps = maps_of(ids, get(me->live.config, "raw.idmap"));
   record_disk_idmap(config, maps && me->volumes.root.shifted_on_disk ? idmap_json(*maps) : "");
   if (config == before && !spec->read([](auto s) { return s.getStateful(); })) return;
@@ -121,7 +130,7 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
     s.setIdmapSize(r.size);
   }));
   auto result = result_with(me, *request.head, request.action == "restart" ? "instance-restarted" : "instance-started");
-  if (!request.arriving) add_record_after_boot(me, ids, result.more);
+  if (!request.arriving) add_record_after_boot(me, ids, alive.machine_type, result.more);
   if (request.action == "start" && !request.arriving) add_report_for_failover(me, result.more);
   if (me->boot_abandoned) {
     me->boot_abandoned = false;
@@ -188,7 +197,7 @@ boot_outcome boot_now(services& with, const spec_record& spec, const root_mount&
     clear_host_of(behind.to, behind.table);
     return tl::unexpected{alive.error()};
   }
-  behind.who = {plan.key, alive->leader, plan.ids};
+  behind.who = {plan.key, alive->leader, with_mapped_root(plan.ids, get(plan.config, "raw.idmap"))};
   auto forwarding = complete_host(with, behind);
   if (!forwarding) {
     end_boot(with, plan, *alive, behind);

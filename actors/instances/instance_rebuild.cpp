@@ -4,6 +4,7 @@
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/storage/volume_options.hpp"
+#include "backends/instance/qemu/guest_hardware.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -43,6 +44,8 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
     if (type == "image") image = choose_image(records, me.project, post.getSource(), me.type, emulated);
     if (!image) return tl::unexpected{image.error()};
     if (me.type == schema::InstanceType::VIRTUAL_MACHINE) image->properties.emplace("image.vm_layout", "lxd");
+    if (auto own = config_in(*spec); own.contains(qemu::vm_serials_key)) // its cloud-init data may name its disks
+      image->properties.insert(own.extract(qemu::vm_serials_key));
     return spec->read([&](schema::InstanceSpec::Reader is) -> outcome<std::shared_ptr<saga>> {
       auto it = admit(records, request.head->who,
                       {me.project, me.name, me.type, to_vector(is.getProfiles()),

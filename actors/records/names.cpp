@@ -53,12 +53,13 @@ outcome<void> check_instance_name(std::string_view name) {
     return std::isalpha(static_cast<unsigned char>(c)) && static_cast<unsigned char>(c) < 128;
   };
   bool good =
-      !name.empty() && name.size() <= 63 && letter(name.front()) && name.back() != '-' &&
+      !name.empty() && name.size() <= 63 && name.front() != '-' && name.find_first_not_of("0123456789") != name.npos &&
+      name.back() != '-' &&
       std::all_of(name.begin(), name.end(), [&](char c) { return letter(c) || (c >= '0' && c <= '9') || c == '-'; });
   if (!good)
     return fail(
         fault::invalid,
-        "Instance name must be 1 to 63 letters, digits and dashes, start with a letter and not end with a dash");
+        "Instance name must be 1 to 63 letters, digits and dashes, not start or end with a dash, and not be a number");
   return {};
 }
 

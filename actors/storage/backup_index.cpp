@@ -27,6 +27,9 @@ constexpr const char* texts[] = {"name", "description", "architecture", "created
 constexpr const char* flags[] = {"ephemeral", "stateful"};
 constexpr const char* trees[] = {"profiles", "config", "devices"};
 
+// The first two mark a VM of LXD or Incus.
+constexpr std::string_view read_volatile_keys = "volatile.vsock_id volatile.vm.* volatile.uuid volatile.machine.type";
+
 // What LXD called them until 4.4, and what Incus calls them.
 struct renamed_key {
   std::string_view before, now;
@@ -64,6 +67,17 @@ std::string word(const json& of, const char* name) {
 
 bool flag(const json& of, const char* name) { return is_true(word(of, name)); }
 
+// Version 2, which LXD writes since 6.4, has a list of volumes, each with its snapshots.
+json in_version_1(json config, bool is_custom) {
+  for (auto& volume : part(config, "volumes")) {
+    auto type = word(volume, "type");
+    if (config.contains("volume") || (!type.empty() && (type == "custom") != is_custom)) continue;
+    config["volume_snapshots"] = part(volume, "snapshots");
+    config["volume"] = volume;
+  }
+  return config;
+}
+
 // A null is an empty one: `devices: {}` and `devices:` say the same.
 json common_fields(const json& of) {
   auto out = json::object();
@@ -76,7 +90,7 @@ json common_fields(const json& of) {
   if (config == out.end() || !config->is_object()) return out;
   auto kept = json::object();
   for (auto& [key, value] : config->items())
-    if (!is_servers_own(key) || key == "volatile.vsock_id") take_key(kept, key, value); // that marks a VM of LXD
+    if (!is_servers_own(key) || matches_key(read_volatile_keys, key)) take_key(kept, key, value);
   *config = std::move(kept);
   return out;
 }
@@ -195,10 +209,13 @@ std::string present_key_name(const std::string& key) {
   return at == std::end(renamed_keys) ? key : std::string{at->now};
 }
 
-outcome<backup_description> instance_described(const json& config) {
+outcome<backup_description> instance_described(const json& given) {
+  auto config = in_version_1(given, false);
   auto instance = part(config, "container");
   if (instance.is_null()) instance = part(config, "instance"); // as LXD 6 writes it
   if (!instance.is_object()) return fail(fault::invalid, "The backup does not say which instance it holds");
+  if (flag(part(instance, "config"), "volatile.container.oci"))
+    return fail(fault::unsupported, "It is an OCI application container, which Troupe cannot run");
   backup_description out;
   auto fields = common_fields(instance);
   if (auto type = word(instance, "type"); !type.empty()) fields["type"] = type;
@@ -316,7 +333,8 @@ backup_texts describe_backup(const snapshot& records, schema::InstanceSpec::Read
 
 // ---- custom volumes
 
-outcome<volume_index> volume_described(const json& config) {
+outcome<volume_index> volume_described(const json& given) {
+  auto config = in_version_1(given, true);
   auto volume = part(config, "volume"), snapshots = part(config, "volume_snapshots");
   if (!volume.is_object()) return fail(fault::invalid, "The backup does not say which volume it holds");
   if (!snapshots.is_null() && !snapshots.is_array())

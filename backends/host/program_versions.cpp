@@ -8,18 +8,23 @@
 
 namespace troupe {
 
-std::string version_of_program(std::string_view name) {
+std::string description_by(std::vector<std::string> command) {
   static std::mutex mutex;
-  static std::map<std::tuple<std::string, ino_t, time_t>, std::string> known;
-  auto path = find_program(name);
-  const auto* row = find_host_program(name);
+  static std::map<std::tuple<std::vector<std::string>, ino_t, time_t>, std::string> known;
+  command.front() = find_program(command.front());
   struct stat file {};
-  if (row == nullptr || stat(path.c_str(), &file) != 0) return {};
+  if (stat(command.front().c_str(), &file) != 0) return {};
+  std::tuple key{command, file.st_ino, file.st_mtime};
+  if (std::lock_guard lock{mutex}; known.contains(key)) return known[key];
+  auto printed = run_program(command, {.with_errors = true});
   std::lock_guard lock{mutex};
-  auto& version = known[{path, file.st_ino, file.st_mtime}];
-  if (version.empty())
-    version = version_in(run_program({path, std::string{row->version_option}}, {.with_errors = true}).value_or(""));
-  return version;
+  return printed ? known[key] = *printed : "";
+}
+
+std::string version_of_program(std::string_view name) {
+  const auto* row = find_host_program(name);
+  return version_in(
+      description_by({std::string{name}, std::string{row != nullptr ? row->version_option : "--version"}}));
 }
 
 } // namespace troupe

@@ -54,7 +54,6 @@ outcome<exception_row> parse_row(const std::string& line) {
   if (!good)
     return fail(fault::invalid,
                 "\"" + line + "\" in raw.idmap is not of the form \"both 1000 1000\" or \"uid 50-60 500-510\"");
-  if (row.ids.inside == 0) return fail(fault::invalid, "raw.idmap cannot map the instance's root user or group (ID 0)");
   return row;
 }
 
@@ -185,6 +184,11 @@ uint32_t host_id(const std::string& map, uint32_t inside) {
     if (inside >= one.inside && inside - one.inside < one.count)
       return static_cast<uint32_t>(one.host + (inside - one.inside));
   return inside;
+}
+
+id_range with_mapped_root(id_range ids, std::string_view exceptions) {
+  if (auto maps = maps_of(ids, exceptions); maps && ids.size > 0) ids.host = host_id(maps->uids, 0);
+  return ids;
 }
 
 } // namespace troupe

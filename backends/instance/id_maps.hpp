@@ -40,4 +40,7 @@ std::optional<std::vector<std::pair<uint64_t, uint64_t>>> parse_id_ranges(std::s
 /// The host's id for one inside; the same id where nothing is mapped at all.
 uint32_t host_id(const std::string& map, uint32_t inside);
 
+/// For work in a running instance: `host` becomes the ID of its root user, which an exception may have moved.
+id_range with_mapped_root(id_range ids, std::string_view exceptions);
+
 } // namespace troupe

@@ -36,7 +36,8 @@ struct nic_plan {
   std::vector<std::shared_ptr<unique_fd>> queues = {};
   /// Opens another queue of that tap. Empty: the NIC has only `queues`.
   std::function<outcome<unique_fd>()> add_queue = {};
-  std::string bus = {}; // of a VM: "virtio" or "e1000e"; empty: the VM's default
+  std::string bus = {};                  // of a VM: "virtio" or "e1000e"; empty: the VM's default
+  std::optional<int> boot_priority = {}; // of a VM that may boot from it; see drive_plan
 };
 
 /// A PCI or mediated device of the host that is bound to VFIO, for a VM.
@@ -145,6 +146,7 @@ struct boot_result {
   uint64_t monitor_start = 0; // /proc/PID/stat field 22: tells the monitor from a later process of that pid
   unique_fd leader_pidfd;
   unique_fd monitor_pidfd;
+  std::string machine_type = {}; // of a VM
 };
 
 struct exec_plan {
@@ -224,7 +226,7 @@ struct instance_found {
 };
 
 /// Something that a running machine told: "shutdown", "reset", "panicked", "disk-error", "stopped" (whoever did that),
-/// "resumed", "agent-started", "agent-stopped".
+/// "resumed", "agent-started", "agent-stopped"; or "allocating", while a start takes long.
 struct machine_news {
   std::string key, what, detail;
 };

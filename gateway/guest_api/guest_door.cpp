@@ -1,5 +1,6 @@
 #include "gateway/guest_api/guest_door.hpp"
 
+#include "backends/instance/id_maps.hpp"
 #include "gateway/guest_api/guest_api.hpp"
 #include "gateway/http/door_limits.hpp"
 #include "runtime/log.hpp"
@@ -18,9 +19,17 @@ std::string socket_in(const std::string& folder) { return folder + "/sock"; }
 
 // The ids of the host that are the instance's root; nobody else inside may ask. Of a virtual machine that is us: its
 // agent, which lets root in only, comes by a connection of our own.
-uint32_t root_of(schema::InstanceSpec::Reader spec, const expansion& effective) {
+uint32_t root_of(const snapshot& records, schema::InstanceSpec::Reader spec, const expansion& effective) {
   if (spec.getType() == schema::InstanceType::VIRTUAL_MACHINE) return 0;
-  return is_true(get(effective.config, "security.privileged")) ? 0 : spec.getIdmapBase();
+  auto root = [](auto of, const config_map& config) {
+    return with_mapped_root({of.getIdmapBase(), of.getIdmapSize()}, get(config, "raw.idmap")).host;
+  };
+  auto status =
+      load<schema::InstanceStatus>(records, table::statuses, in_project(view(spec.getProject()), view(spec.getName())));
+  if (status &&
+      status->read([](auto s) { return s.getMonitor() > 0 && s.hasBooted(); })) // a change waits for the next start
+    return status->read([&](auto s) { return root(s, to_map(s.getConfig())); });
+  return is_true(get(effective.config, "security.privileged")) ? 0 : root(spec, effective.config);
 }
 
 } // namespace
@@ -123,7 +132,7 @@ void guest_door::serve(http_request request, responder answer) {
     auto spec = load<schema::InstanceSpec>(records, table::instances, in_project(who.project, who.name));
     if (!spec) return answer.send(guest_error(403, "not authorized"));
     auto effective = spec->read([&](schema::InstanceSpec::Reader s) { return expand(records, s); });
-    if (request.peer.uid != spec->read([&](auto s) { return root_of(s, effective); }))
+    if (request.peer.uid != spec->read([&](auto s) { return root_of(records, s, effective); }))
       return answer.send(guest_error(401, "Access denied for non-root user"));
     answer_guest(std::make_shared<guest_request>(
         guest_request{with_, events_, std::move(request), answer, who.project, who.name, *spec, std::move(effective)}));

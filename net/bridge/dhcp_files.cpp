@@ -75,12 +75,13 @@ outcome<std::string> read_small_file(int at, const std::string& path) {
 std::string to_dnsmasq_name(std::string_view name) {
   for (auto& row : commands)
     if (name == row.plain) name = row.written;
-  return std::string{name};
+  return std::string{name} + (name.find_first_of("0123456789") == 0 ? "." : "");
 }
 
 std::string from_dnsmasq_name(std::string_view name) {
   for (auto& row : commands)
     if (name == row.written) name = row.plain;
+  if (name.ends_with('.')) name.remove_suffix(1);
   return std::string{name};
 }
 

@@ -28,6 +28,7 @@ outcome<void> prepare_dhcp_dir(const std::string& dir, const dhcp_account& accou
 outcome<std::string> read_small_file(int at, const std::string& path);
 /// Two words of dnsmasq's host files are commands to it, "ignore" and "infinite", in lower case only. An instance may
 /// have them as its name, and DNS does not care for case: they are written with a capital letter and read back without.
+/// A name that begins with a digit gets a final dot, or "3d" would be a lease time.
 std::string to_dnsmasq_name(std::string_view name);
 std::string from_dnsmasq_name(std::string_view name);
 

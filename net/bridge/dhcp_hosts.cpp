@@ -27,13 +27,10 @@ bool is_key(const std::string& key) {
   });
 }
 
-/// dnsmasq tells the fields of a line by their look: one that begins with a digit would be a lease time.
-bool is_hostname(const std::string& text) { return is_host_label(text) && !(text[0] >= '0' && text[0] <= '9'); }
-
 outcome<void> check(const dhcp_host& host) {
   if (!is_key(host.key)) return fail(fault::invalid, "The name of a DHCP host's file is malformed");
   if (!is_hwaddr(host.hwaddr)) return fail(fault::invalid, "The MAC address of a DHCP host is malformed", host.key);
-  if (!host.hostname.empty() && !is_hostname(host.hostname))
+  if (!host.hostname.empty() && !is_host_label(host.hostname))
     return fail(fault::invalid, "The name of a DHCP host is malformed", host.key);
   if (!host.ipv4.empty() && !parse_ip(host.ipv4, AF_INET))
     return fail(fault::invalid, "The IPv4 address of a DHCP host is malformed", host.key);

@@ -25,13 +25,13 @@ TEST_CASE("Exceptions are cut out of the range") {
   CHECK(uids("gid 5 5") == "0 1000000 65536\n");
   CHECK(maps_of(plain, "gid 5 5")->gids == "0 1000000 5\n5 5 1\n6 1000006 65530\n");
   CHECK(uids("both 7 65535") == "0 1000000 65535\n65535 7 1\n");
+  CHECK(uids("both 1000 0") == "0 1000 1\n1 1000001 65535\n");
   CHECK(uids("both 7 70000") == "0 1000000 65536\n70000 7 1\n"); // behind the range
 }
 
 TEST_CASE("What cannot be mapped is refused") {
-  for (auto bad :
-       {"both", "both 1", "all 1 1", "both 1 1 1", "both x 1", "both 5-4 5-4", "uid 1-5 1-4", "both -1 1", "both 0 0",
-        "both 10-20 0-10", "uid 4294967295 5", "both 5 5\nuid 6 5", "both 5 5\nuid 5 6", "both 1000005 5000"})
+  for (auto bad : {"both", "both 1", "all 1 1", "both 1 1 1", "both x 1", "both 5-4 5-4", "uid 1-5 1-4", "both -1 1",
+                   "uid 4294967295 5", "both 5 5\nuid 6 5", "both 5 5\nuid 5 6", "both 1000005 5000"})
     CHECK_FALSE(maps_of(plain, bad));
 }
 

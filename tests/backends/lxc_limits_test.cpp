@@ -15,7 +15,7 @@ std::map<std::string, std::string> files_of(const config_map& config) {
   host.memory = 8ULL << 30;
   host.cpus = {0, 1};
   host.disk_weight = "io.weight";
-  auto limits = limits_of(config, "c1", host);
+  auto limits = limits_of(config, host);
   REQUIRE(limits);
   std::map<std::string, std::string> out;
   for (auto& each : *limits) out[each.file] = each.value;
@@ -42,7 +42,7 @@ TEST_CASE("a weight of disk I/O says so where nobody weighs", "[limits]") {
   host_facts host;
   host.unified_cgroups = true;
   host.disk_weight = "io.weight";
-  auto limits = limits_of({{"limits.disk.priority", "7"}}, "c1", host);
+  auto limits = limits_of({{"limits.disk.priority", "7"}}, host);
   REQUIRE(limits);
   auto who = find_disk_weighers();
   for (auto& each : *limits) {

@@ -117,7 +117,7 @@ TEST_CASE("the configuration decides the machine", "[qemu]") {
     auto made = command_of(world, plan, each.kvm);
     INFO((made ? "" : made.error().message));
     REQUIRE(made);
-    CHECK(made->words[0] == "/usr/bin/qemu-system-x86_64");
+    CHECK(made->words[0] == "qemu-system-x86_64");
     CHECK(value_of(made->words, "-accel") == each.accel);
     CHECK(devices_with(made->words, "id", "channels").at(0).contains("ioeventfd") == !each.kvm);
     CHECK(value_of(made->words, "-cpu") == (each.kvm ? "host" : "max"));

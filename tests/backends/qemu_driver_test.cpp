@@ -250,7 +250,7 @@ TEST_CASE("an operating system boots by secure boot, takes a disk, gives it back
   REQUIRE(text);
   qemu_world world{"boot"};
   fs::remove_all(world.place / "firmware");
-  fs::create_directory_symlink("/usr/share/OVMF", world.place / "firmware");
+  fs::create_directory_symlink("/", world.place / "firmware");
   auto plan = world.plan();
   plan.config = {{"limits.memory", "512MiB"}};
   fs::copy_file(image, world.place / "vm1/root.img", fs::copy_options::overwrite_existing);

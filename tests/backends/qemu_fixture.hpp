@@ -60,10 +60,11 @@ public:
   explicit qemu_world(const std::string& part)
       : id{"trtest-" + part + "-" + std::to_string(::getpid())}, place{"/tmp/" + id} {
     std::filesystem::create_directories(place / "vm1");
-    std::filesystem::create_directories(place / "firmware");
-    for (auto name : {"OVMF_CODE_4M.fd", "OVMF_CODE_4M.secboot.fd"}) put(place / "firmware" / name, tiny_firmware());
-    put(place / "firmware/OVMF_VARS_4M.fd", std::string(4096, 'p'));
-    put(place / "firmware/OVMF_VARS_4M.ms.fd", std::string(4096, 's'));
+    std::filesystem::create_directories(place / "firmware/usr/share/OVMF");
+    for (auto name : {"OVMF_CODE_4M.fd", "OVMF_CODE_4M.secboot.fd"})
+      put(place / "firmware/usr/share/OVMF" / name, tiny_firmware());
+    put(place / "firmware/usr/share/OVMF/OVMF_VARS_4M.fd", std::string(4096, 'p'));
+    put(place / "firmware/usr/share/OVMF/OVMF_VARS_4M.ms.fd", std::string(4096, 's'));
     make_disk(place / "vm1/root.img", 8 << 20);
     driver = make();
   }

@@ -100,6 +100,7 @@ TEST_CASE("what stands in QEMU's place has its descriptors and nothing else", "[
   if (!test::has_busybox()) return;
   stand_in qemu{"b=/bin/busybox; exec <&5 >&5 2>&1; echo root: $($b ls /) ; echo pid $$;"
                 "$b cat /etc/passwd && echo BAD; $b ls /root /home /tmp /proc /sys && echo BAD;"
+                "$b ls /etc | $b grep -vx localtime && echo BAD;"
                 "echo devices: $($b ls /dev); echo nothing >/dev/null || echo BAD;"
                 "$b touch /x /usr/x /usr/lib/x /lib/x && echo BAD; $b mount -t tmpfs none /run && echo BAD;"
                 "$b mknod /run/n c 1 3 && echo BAD; $b chroot / $b true && echo BAD;"
@@ -110,7 +111,6 @@ TEST_CASE("what stands in QEMU's place has its descriptors and nothing else", "[
   CHECK(said.find("pid 1\n") != std::string::npos);
   CHECK(said.find("devices: null vfio\n") != std::string::npos);
   CHECK(said.find("own\n") != std::string::npos);
-  CHECK(said.find("etc") == said.find("etc/passwd"));
 
   auto status = [&](const char* field) { return lxc::read_status(qemu.process.pid, field); };
   for (auto set : {"CapInh", "CapPrm", "CapEff", "CapBnd", "CapAmb"}) CHECK(status(set) == "0000000000000000");

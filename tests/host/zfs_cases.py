@@ -34,7 +34,8 @@ class SharedZpools(Pools, DaemonTest):
         settings = {"recursive": "yes", "autosnap": "yes", "autoprune": "yes", "hourly": 0, "daily": 0, "monthly": 0, **keep}
         (directory / "sanoid.conf").write_text("[default]\n" + "".join(f"{key} = {value}\n" for key, value in settings.items()))
         run("cp", "/usr/share/sanoid/sanoid.defaults.conf", directory)
-        run("sanoid", "--cron", "--force-update", *(f"--{option}={directory}" for option in ("configdir", "cache-dir", "run-dir")))
+        (directory / "snapshots.txt").unlink(missing_ok=True)  # its cache, which lasts 20 minutes
+        run("sanoid", "--cron", *(f"--{option}={directory}" for option in ("configdir", "cache-dir", "run-dir")))
 
     def test_a_restore_keeps_the_properties_and_permissions_of_the_dataset(self):
         volume = self.volume()
@@ -61,7 +62,7 @@ class SharedZpools(Pools, DaemonTest):
         self.sanoid(daily=1)
         self.daemon.delete(name)
         self.must("DELETE", f"{VOLUMES}/{disk}")
-        self.assertRegex(eventually(lambda: self.warnings().get(NOT_FREED), "the warning"), r"8(\.\d+)? ?MiB")
+        self.assertRegex(eventually(lambda: self.warnings().get(NOT_FREED), "the warning"), "keeps 8 MiB")
 
         def hidden(field):
             return [value for kind in ("containers", "custom") for value in zfs("list", "-Hpr", "-o", field, f"default/deleted/{kind}")[1:]]
@@ -119,7 +120,7 @@ class SharedZpools(Pools, DaemonTest):
             run("zpool", "export", "vault")
             self.daemon.start()
             if location == "prompt":
-                self.assertIn("zfs load-key vault", self.refusal("POST", f"{volume}/snapshots", {"name": "never"}))
+                eventually(lambda: "zfs load-key vault" in str(self.warnings("vault")), "the warning")
                 run("zfs", "load-key", "vault", stdin=key.read_text())
                 self.await_status(pool, "Created")
             self.assertIn("backup/index.yaml", members_of(self.export(volume)))

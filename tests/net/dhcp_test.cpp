@@ -99,8 +99,7 @@ TEST_CASE("hostile hosts are refused and write nothing") {
   for (auto* key : {"", "..", "../x", "a/b", ".hidden", "a\nb", "a b"}) refused([&](auto& h) { h.key = key; });
   for (auto* mac : {"", "*", "00:16:3e:00:00:01,set:x", "id:*", "ff:ff:ff:ff:ff:ff"})
     refused([&](auto& h) { h.hwaddr = mac; });
-  for (auto* name : {"a,ignore", "a\nb", "a b", "-a", "a.b", "12", "5h", "30m"})
-    refused([&](auto& h) { h.hostname = name; });
+  for (auto* name : {"a,ignore", "a\nb", "a b", "-a", "a.b"}) refused([&](auto& h) { h.hostname = name; });
   refused([&](auto& h) { h.ipv4 = "10.0.0.1,ignore"; });
   refused([&](auto& h) { h.ipv6 = "10.0.0.1"; });
   CHECK(remove_dhcp_host(dir.path(), "../x").error().code == fault::invalid);

@@ -8,6 +8,7 @@
 #include "backends/storage/storage_driver.hpp"
 #include "messages/architecture_table.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/core_scheduling.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -106,6 +107,7 @@ void add_security(settings& out, const boot_plan& plan, const id_maps& maps, con
   bool nesting = is_true(get(plan.config, "security.nesting"));
   add_map(out, "u ", maps.uids);
   add_map(out, "g ", maps.gids);
+  if (host.core_scheduling) out.emplace_back("lxc.sched.core", "1");
   // In a policy namespace of its own root may load profiles.
   bool policy = nesting || (host.policy_spaces && plan.ids.size > 0);
   out.emplace_back("lxc.cap.drop",
@@ -327,6 +329,7 @@ host_facts read_host() {
   host.profiles = why_no_apparmor().empty();
   host.policy_spaces = has_policy_spaces();
   if (host.profiles) host.profile_parser = profile_parser_version();
+  host.core_scheduling = has_core_scheduling();
   host.fuse = ::access("/dev/fuse", F_OK) == 0;
   host.tun = ::access("/dev/net/tun", F_OK) == 0;
   host.cpus = parse_cpu_list(read_small("/sys/devices/system/cpu/online"));

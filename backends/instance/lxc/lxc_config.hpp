@@ -30,6 +30,7 @@ struct host_facts {
   std::string seccomp_deny_nesting;    // the same for security.nesting
   std::string syscalls;                // socket of who does system calls; empty: the kernel tells of none
   std::string lxcfs;                   // the folder where a booting container finds its files, if any; empty: never
+  bool core_scheduling = false;
 };
 host_facts read_host();
 

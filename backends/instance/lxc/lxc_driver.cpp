@@ -1,7 +1,9 @@
 #include "backends/instance/lxc/lxc_driver.hpp"
 
 #include "backends/host/apparmor.hpp"
+#include "backends/host/program_versions.hpp"
 #include "backends/host/replace_file.hpp"
+#include "backends/instance/cpu_allocator.hpp"
 #include "backends/instance/file_job.hpp"
 #include "backends/instance/lxc/apparmor_profile.hpp"
 #include "backends/instance/lxc/cgroup_counters.hpp"
@@ -28,6 +30,7 @@
 #include <csignal>
 #include <cstdlib>
 #include <fcntl.h>
+#include <future>
 #include <mutex>
 #include <poll.h>
 #include <sys/socket.h>
@@ -117,7 +120,7 @@ public:
     ::rmdir(lock_directory().c_str());
   }
 
-  std::string version() const override { return TROUPE_LIBLXC_VERSION; }
+  std::string version() const override { return version_.get(); }
 
   outcome<boot_result> start(const boot_plan& plan) override {
     if (auto ready = prepare(); !ready) return tl::unexpected{ready.error()};
@@ -136,6 +139,9 @@ public:
     sessions_.end(plan.key);
     waiting_->end(plan.key);
     start_weights::share as_group_of_its_own{weights_};
+    if (auto cpus = place_.cpus->claim(plan.key, plan.config); !cpus.empty())
+      settings->emplace(settings->begin(), host_.unified_cgroups ? "lxc.cgroup2.cpuset.cpus" : "lxc.cgroup.cpuset.cpus",
+                        cpus);
     auto shown = lxcfs_.now();
     auto reply =
         zygote_.run(start_request(job(plan.key, start_job), plan, *maps, *settings, place_.cgroup_prefix, shown.tree),
@@ -150,6 +156,7 @@ public:
     if (!found || !*found || reply->fds.size() != 2)
       return fail(fault::internal, "The lxc helper sent an invalid reply");
     protect_memory(cgroups_, plan.key);
+    place_.cpus->enforce(plan.key);
     overlays_.release(plan.key);
     if (!plan.root.lower.empty()) hold_overlay(plan.key, (*found)->leader);
     return boot_result{(*found)->leader, (*found)->monitor, (*found)->monitor_start, std::move(reply->fds[0]),
@@ -160,7 +167,9 @@ public:
     return ask(key, find_request(job(key, short_job)));
   }
   outcome<std::optional<instance_found>> await_reboot(const std::string& key) override {
-    return ask(key, await_reboot_request(job(key, 0)));
+    auto found = ask(key, await_reboot_request(job(key, 0)));
+    place_.cpus->enforce(key);
+    return found;
   }
 
   outcome<void> request_stop(const std::string& key, pid_t leader) override {
@@ -222,13 +231,13 @@ public:
   }
 
   outcome<void> limit(const std::string& key, const config_map& config, const std::vector<disk_limit>& disks) override {
-    auto limits = limits_of(config, key, host_);
-    if (!limits) return tl::unexpected{limits.error()};
-    auto bounds = disk_limits_of(disks, host_);
-    if (!bounds) return tl::unexpected{bounds.error()};
-    return write_limits(cgroups_, key, *limits).and_then([&] {
-      return write_disk_limits(cgroups_, key, host_, *bounds);
-    });
+    auto limits = TRY(limits_of(config, host_));
+    auto bounds = TRY(disk_limits_of(disks, host_));
+    auto former = place_.cpus->claim_of(key);
+    std::ranges::find(limits, "cpuset.cpus", &cgroup_value::file)->value = place_.cpus->claim(key, config);
+    auto written = write_limits(cgroups_, key, limits);
+    written ? place_.cpus->enforce(key) : place_.cpus->set(key, former);
+    return written.and_then([&] { return write_disk_limits(cgroups_, key, host_, bounds); });
   }
   outcome<void> plug(const live_instance& to, const mount_plan& what) override { return change(to, what, false); }
   outcome<void> unplug(const live_instance& from, const mount_plan& what) override { return change(from, what, true); }
@@ -296,6 +305,7 @@ public:
     overlays_.release(key);
     auto hanging = clear_away(cgroups_, key, patience);
     protect_memory(cgroups_, key);
+    place_.cpus->set(key, {});
     ::unlink(policy_file(host_, key).c_str());
     ::unlink((lock_directory() + "/." + key).c_str());
     ::unlink((place_.lxcpath + entrances + "/" + key).c_str());
@@ -419,6 +429,9 @@ private:
   file_sessions sessions_; // that have mounted an overlay: two mounts of one layer do not go together
   file_sessions other_sessions_;
   overlay_holder overlays_;
+  const std::shared_future<std::string> version_ = std::async(std::launch::async, [helper = place_.program] {
+    return version_in(description_by({helper, "--version"}));
+  });
   std::shared_ptr<waiting_jobs> waiting_ = std::make_shared<waiting_jobs>(); // commands return to it
 };
 

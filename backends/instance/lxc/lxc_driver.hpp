@@ -1,5 +1,6 @@
 #pragma once
 
+#include "backends/instance/cpu_allocator.hpp"
 #include "backends/instance/instance_driver.hpp"
 
 #include <memory>
@@ -16,6 +17,7 @@ struct lxc_place {
   std::string lxcpath;
   std::string cgroup_prefix; // one path component, e.g. "troupe-ab12cd34"
   std::string lxcfs = {};    // where that file system is mounted; empty: instances do not get it
+  std::shared_ptr<cpu_allocator> cpus = std::make_shared<cpu_allocator>(lxcpath + "/.cpus", cgroup_prefix);
 };
 
 /// Containers by liblxc, through the helper program. The helper starts with the first call that needs it. `start`,

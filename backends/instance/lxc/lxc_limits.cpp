@@ -26,7 +26,6 @@ struct names {
 
 struct collector {
   const config_map& config;
-  const std::string& key;
   const host_facts& host;
   std::vector<cgroup_value> out;
 
@@ -70,22 +69,14 @@ outcome<void> add_memory(collector& to) {
   return {};
 }
 
-/// limits.cpu=2 picks two of the online CPUs; where it begins depends on the name, which spreads small containers.
-std::string pick_cpus(uint64_t count, const std::string& key, const std::vector<int>& online) {
-  std::string list;
-  auto first = std::hash<std::string>{}(key) % online.size();
-  for (uint64_t i = 0; i < std::min<uint64_t>(count, online.size()); ++i)
-    list += (i ? "," : "") + std::to_string(online[(first + i) % online.size()]);
-  return list;
-}
-
-outcome<std::string> cpu_set(std::string_view limit, const std::string& key, const host_facts& host) {
+// The CPU allocator turns a count into a set.
+outcome<std::string> cpu_set(std::string_view limit, const host_facts& host) {
   if (limit.empty()) return std::string{};
   auto rest = limit;
   auto count = take_number(rest);
   if (count && rest.empty()) {
     if (*count == 0) return fail(fault::invalid, "limits.cpu must not be 0");
-    return *count < host.cpus.size() ? pick_cpus(*count, key, host.cpus) : std::string{};
+    return std::string{};
   }
   auto wanted = parse_cpu_list(limit);
   if (wanted.empty()) return fail(fault::invalid, "limits.cpu is neither a number nor a set: " + std::string{limit});
@@ -96,7 +87,7 @@ outcome<std::string> cpu_set(std::string_view limit, const std::string& key, con
 }
 
 outcome<void> add_cpus(collector& to) {
-  auto set = TRY(cpu_set(to.get("limits.cpu"), to.key, to.host));
+  auto set = TRY(cpu_set(to.get("limits.cpu"), to.host));
   to.add({"cpuset", "cpuset.cpus", "", "cpuset.cpus", ""}, set);
   auto nodes = to.get("limits.cpu.nodes");
   auto wanted = parse_cpu_list(nodes);
@@ -223,14 +214,14 @@ std::vector<int> parse_cpu_list(std::string_view text) {
   return cpus;
 }
 
-outcome<std::vector<cgroup_value>> limits_of(const config_map& config, const std::string& key, const host_facts& host) {
-  collector to{config, key, host, {}};
+outcome<std::vector<cgroup_value>> limits_of(const config_map& config, const host_facts& host) {
+  collector to{config, host, {}};
   for (auto* part : {add_memory, add_cpus, add_shares, add_disk_weight, add_huge_pages, add_processes}) TRY(part(to));
   return std::move(to.out);
 }
 
 outcome<void> add_limits(settings& out, const boot_plan& plan, const host_facts& host) {
-  auto limits = TRY(limits_of(plan.config, plan.key, host));
+  auto limits = TRY(limits_of(plan.config, host));
   auto disks = TRY(disk_limits_of(plan.disk_limits, host));
   limits.insert(limits.end(), disks.begin(), disks.end());
   for (auto& limit : limits)

@@ -17,7 +17,7 @@ struct cgroup_value {
 constexpr const char *memory_max = "memory.max", *memory_high = "memory.high", *memory_low = "memory.low"; // v2
 
 /// Every file that the limits.* keys are about. `invalid`: a value cannot be read; `unsupported`: this host cannot.
-outcome<std::vector<cgroup_value>> limits_of(const config_map& config, const std::string& key, const host_facts& host);
+outcome<std::vector<cgroup_value>> limits_of(const config_map& config, const host_facts& host);
 /// The lines of the block I/O bounds, one file each; a disk without bounds gives none.
 outcome<std::vector<cgroup_value>> disk_limits_of(const std::vector<disk_limit>& disks, const host_facts& host);
 

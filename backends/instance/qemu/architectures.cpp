@@ -7,16 +7,14 @@ namespace {
 constexpr const char* arm_tcg_cpu = "max,pauth-impdef=on";
 
 constexpr architecture architectures[] = {
-    {"x86_64", "/usr/bin/qemu-system-x86_64", "q35,usb=off", "host", "max", "pci", "pcie.0", true, "isa-serial",
-     "virtio-vga", "pvpanic-pci", "tpm-crb", "OVMF_CODE_4M.fd", "OVMF_VARS_4M.fd", "OVMF_CODE_4M.secboot.fd",
-     "OVMF_VARS_4M.ms.fd", "/usr/share/OVMF", true, "qboot.rom"},
-    {"aarch64", "/usr/bin/qemu-system-aarch64", "virt,gic-version=max,usb=off", "host", arm_tcg_cpu, "pci", "pcie.0",
-     true, nullptr, "virtio-gpu-pci", nullptr, "tpm-tis-device", "AAVMF_CODE.fd", "AAVMF_VARS.fd", "AAVMF_CODE.ms.fd",
-     "AAVMF_VARS.ms.fd", "/usr/share/AAVMF", false},
-    {"ppc64le", "/usr/bin/qemu-system-ppc64", "pseries,usb=off", "host", "max", "pci", "pci.0", false, "spapr-vty",
-     "VGA", nullptr, "tpm-spapr", nullptr, nullptr, nullptr, nullptr, nullptr, false},
-    {"s390x", "/usr/bin/qemu-system-s390x", "s390-ccw-virtio,usb=off", "host", "max", "ccw", nullptr, false,
-     "sclpconsole", "virtio-gpu-ccw", nullptr, nullptr, nullptr, nullptr, nullptr, nullptr, nullptr, false},
+    {"x86_64", "qemu-system-x86_64", "q35,usb=off", "host", "max", "pci", "pcie.0", true, "isa-serial", "virtio-vga",
+     "pvpanic-pci", "tpm-crb", "OVMF_VARS_4M.fd", "OVMF_VARS_4M.ms.fd", true, "qboot.rom"},
+    {"aarch64", "qemu-system-aarch64", "virt,gic-version=max,usb=off", "host", arm_tcg_cpu, "pci", "pcie.0", true,
+     nullptr, "virtio-gpu-pci", nullptr, "tpm-tis-device", "AAVMF_VARS.fd", "AAVMF_VARS.ms.fd", false},
+    {"ppc64le", "qemu-system-ppc64", "pseries,usb=off", "host", "max", "pci", "pci.0", false, "spapr-vty", "VGA",
+     nullptr, "tpm-spapr", nullptr, nullptr, false},
+    {"s390x", "qemu-system-s390x", "s390-ccw-virtio,usb=off", "host", "max", "ccw", nullptr, false, "sclpconsole",
+     "virtio-gpu-ccw", nullptr, nullptr, nullptr, nullptr, false},
 };
 
 } // namespace

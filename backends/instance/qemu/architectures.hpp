@@ -7,7 +7,7 @@ namespace troupe::qemu {
 /// One architecture that machines may have: QEMU's names for its parts. nullptr: it has no such part.
 struct architecture {
   std::string_view name;
-  const char* program;   // in /usr/bin
+  const char* program;
   const char* machine;   // and its options
   const char* kvm_cpu;   // processor under KVM
   const char* tcg_cpu;   // processor when QEMU emulates
@@ -18,11 +18,8 @@ struct architecture {
   const char* display;   // device of the screen
   const char* watcher;   // device that hears of a panic
   const char* tpm;       // device of a TPM
-  const char* firmware;  // UEFI code, with secure boot and without, below `firmware_folder`
-  const char* variables; // template of its variables
-  const char* secure_firmware;
-  const char* secure_variables;
-  const char* firmware_folder;
+  const char* uefi_mark; // what the UEFI variables of a VM are marked with, without Secure Boot and with it
+  const char* secure_uefi_mark;
   bool smm;                      // what guards the variables is system management mode
   const char* starter = nullptr; // starts a kernel that QEMU has loaded, in the firmware's place; of micro machines
 

@@ -48,6 +48,7 @@ public:
   const guest_hardware& guest() const { return out.guest; }
 
   machine_command out;
+  std::map<std::string, int> boot_indexes; // by device
   const hardware_layout hardware;
   int ports = 0; // added so far
 

@@ -10,8 +10,6 @@
 namespace troupe::qemu {
 namespace {
 
-std::vector<int> list_in(const std::string& file) { return lxc::parse_cpu_list(trimmed(lxc::read_small(file))); }
-
 cpu_placement place_pinned(const std::vector<int>& pinned, std::vector<host_cpu> cpus) {
   std::erase_if(cpus, [&](auto& cpu) { return std::ranges::count(pinned, cpu.id) == 0; });
   std::ranges::sort(cpus, {}, [](auto& cpu) { return std::tuple{cpu.node, cpu.core, cpu.id}; });
@@ -45,19 +43,6 @@ cpu_placement place_on_nodes(unsigned count, const std::vector<int>& nodes, cons
 }
 
 } // namespace
-
-std::vector<host_cpu> read_host_cpus(const std::string& sys) {
-  auto system = sys + "/devices/system/";
-  std::map<int, int> node_of;
-  for (int node : list_in(system + "node/online"))
-    for (int cpu : list_in(system + "node/node" + std::to_string(node) + "/cpulist")) node_of[cpu] = node;
-  std::vector<host_cpu> out;
-  for (int cpu : list_in(system + "cpu/online")) {
-    auto siblings = list_in(system + "cpu/cpu" + std::to_string(cpu) + "/topology/thread_siblings_list");
-    out.push_back({cpu, siblings.empty() ? cpu : siblings.front(), node_of[cpu]});
-  }
-  return out;
-}
 
 cpu_placement place_cpus(unsigned count, const std::vector<int>& pinned, const std::vector<int>& nodes,
                          const std::vector<host_cpu>& host) {

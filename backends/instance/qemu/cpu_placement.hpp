@@ -3,15 +3,9 @@
 #include <string>
 #include <vector>
 
-namespace troupe::qemu {
+#include "backends/instance/cpu_allocator.hpp"
 
-struct host_cpu {
-  int id = 0;
-  int core = 0; // the lowest id among the threads of its core
-  int node = 0;
-};
-/// The online CPUs. `sys`: where sysfs is mounted.
-std::vector<host_cpu> read_host_cpus(const std::string& sys = "/sys");
+namespace troupe::qemu {
 
 /// Where the vCPUs of a VM run, and the topology that shows this to the guest.
 struct cpu_placement {

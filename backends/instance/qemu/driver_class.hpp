@@ -11,6 +11,7 @@
 #include "backends/instance/qemu/qemu_host.hpp"
 #include "backends/instance/qemu/qemu_parts.hpp"
 #include "backends/instance/vm_accelerators.hpp"
+#include "messages/api_errors.hpp"
 
 #include <cerrno>
 #include <filesystem>
@@ -212,12 +213,11 @@ public:
 
 private:
   static constexpr std::chrono::seconds hold_max{15}; // that a guest's disks are frozen for a snapshot
-  static tl::unexpected<error> no_agent() {
-    return fail(fault::wrong_state, "The virtual machine's agent is not running");
-  }
+  static tl::unexpected<error> no_agent() { return fail(fault::wrong_state, no_agent_error); }
 
   std::string directory_of(const std::string& key) const;
-  outcome<void> place_processors(const config_map& config, pid_t qemu, const cpu_placement& placement, bool starts);
+  outcome<void> place_processors(const std::string& key, const config_map& config, pid_t qemu,
+                                 const cpu_placement& placement, bool starts);
 
   outcome<boot_result> start_with(const boot_plan& plan, const origin* from);
   outcome<std::shared_ptr<machine>> boot(const boot_plan& plan, const std::string& directory, const origin* from);

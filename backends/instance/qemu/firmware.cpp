@@ -4,6 +4,7 @@
 #include "backends/instance/qemu/direct_boot.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
+#include "runtime/base/uefi_firmware.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -14,7 +15,8 @@
 namespace troupe::qemu {
 namespace {
 
-// On `nvram`: the template it was made from. One of the user's goes along when the volume is copied to another host.
+// On `nvram`: the kind of template that it was made from. One of the user's goes along when the volume is copied to
+// another host.
 constexpr const char* choice_name = "user.troupe.firmware";
 constexpr const char* other_choice_name = "trusted.troupe.firmware"; // where the file system has none of the user's
 
@@ -77,7 +79,7 @@ bool fits(const unique_fd& variables, const std::string& source) {
 } // namespace
 
 outcome<boot_mode> boot_mode_of(const config_map& config, const architecture& arch) {
-  if (arch.firmware == nullptr) return boot_mode::bios; // its own, which is neither
+  if (arch.uefi_mark == nullptr) return boot_mode::bios; // its own, which is neither
   const bool legacy = is_true(get(config, "security.csm")), x86 = arch.name == "x86_64";
   const bool secure = is_true(get(config, "security.secureboot", "true"));
   auto mode = get(config, "boot.mode");
@@ -89,26 +91,26 @@ outcome<boot_mode> boot_mode_of(const config_map& config, const architecture& ar
   return mode == "bios" ? boot_mode::bios : mode == "uefi-secureboot" ? boot_mode::secure : boot_mode::uefi;
 }
 
-outcome<machine_firmware> open_firmware(const architecture& arch, bool secure, const std::string& folder,
-                                        const std::string& volume) {
-  auto base = (folder.empty() ? std::string{arch.firmware_folder} : folder) + "/";
-  std::string code = secure ? arch.secure_firmware : arch.firmware;
-  std::string choice = secure ? arch.secure_variables : arch.variables;
-  machine_firmware out;
-  out.code.reset(::open((base + code).c_str(), O_RDONLY | O_CLOEXEC));
-  if (!out.code && errno == ENOENT)
-    return fail(fault::unsupported, "The firmware " + base + code + " is not installed");
-  if (!out.code) return fail_errno(errno, "Cannot open the firmware " + base + code);
+outcome<machine_firmware> open_firmware(const architecture& arch, bool secure, const std::string& volume,
+                                        const std::string& root) {
+  std::string choice = secure ? arch.secure_uefi_mark : arch.uefi_mark;
   auto path = nvram_path(volume);
+  machine_firmware out;
   out.variables = open_variables(path);
   if (!out.variables && errno != ENOENT) return fail_errno(errno, "Cannot open " + path);
-  if (out.variables) {
-    auto made_for = read_choice(out.variables.get());
-    // One without a mark came with the volume from elsewhere: it is as good as ours, and is this choice's from now on.
-    bool foreign = made_for.empty() && fits(out.variables, base + choice);
-    if (made_for == choice || (foreign && write_choice(out.variables.get(), choice))) return out;
-  }
-  TRY(write_variables(TRY(read_whole_file(base + choice)), path, choice));
+  auto made_for = out.variables ? read_choice(out.variables.get()) : "";
+  struct stat own {};
+  if (made_for == choice) ::fstat(out.variables.get(), &own);
+  auto files = TRY(find_uefi_firmware(arch.name, secure, static_cast<uint64_t>(own.st_size), root));
+  out.code = TRY(open_path(files.code, O_RDONLY));
+  bool is_usable = out.variables && fits(out.variables, files.variables);
+  if (made_for == choice && !is_usable)
+    return fail(fault::unsupported, "No installed firmware fits the VM's UEFI variables of " +
+                                        std::to_string(own.st_size) +
+                                        " bytes; install that build, or change security.secureboot to discard them");
+  // One without a mark came with the volume from elsewhere: it is as good as ours, and is this choice's from now on.
+  if (is_usable && (made_for == choice || (made_for.empty() && write_choice(out.variables.get(), choice)))) return out;
+  TRY(write_variables(TRY(read_whole_file(files.variables)), path, choice));
   out.variables = open_variables(path);
   if (!out.variables) return fail_errno(errno, "Cannot open " + path);
   return out;
@@ -128,7 +130,7 @@ outcome<unique_fd> open_current_variables(const std::string& architecture, const
   auto mode = arch ? TRY(boot_mode_of(config, *arch)) : boot_mode::bios;
   if (mode == boot_mode::bios || is_micro(config)) return fail(fault::unsupported, "The VM does not boot by UEFI");
   if (auto file = open_variables(nvram_path(volume)); file && !lock_variables(file, F_WRLCK, F_OFD_SETLK)) return file;
-  return std::move(TRY(open_firmware(*arch, mode == boot_mode::secure, "", volume)).variables);
+  return std::move(TRY(open_firmware(*arch, mode == boot_mode::secure, volume)).variables);
 }
 
 } // namespace

@@ -25,9 +25,9 @@ inline constexpr std::string_view firmware_string_prefix = "smbios11.";
 
 /// Opens the firmware of a machine. Its variables are the file `nvram` in its volume: made from the distribution's
 /// template when there is none, or when it was made for the other choice of secure boot.
-/// `folder`: where both are, if not where the architecture says.
-outcome<machine_firmware> open_firmware(const architecture& arch, bool secure, const std::string& folder,
-                                        const std::string& volume);
+/// `root`: see `find_uefi_firmware`.
+outcome<machine_firmware> open_firmware(const architecture& arch, bool secure, const std::string& volume,
+                                        const std::string& root = {});
 
 inline constexpr const char* nvram_node = "nvram"; // in QEMU
 inline std::string nvram_path(const std::string& volume) { return volume + "/nvram"; }

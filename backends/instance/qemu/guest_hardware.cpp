@@ -7,6 +7,8 @@
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 
+#include <algorithm>
+
 namespace troupe::qemu {
 namespace {
 
@@ -19,6 +21,10 @@ constexpr std::pair<const char*, bool guest_hardware::*> hardware_flags[] = {
     {"generation_id", &guest_hardware::generation_id},
     {"emulated", &guest_hardware::emulated},
     {"windows", &guest_hardware::windows},
+    {"lxd_serials", &guest_hardware::lxd_serials},
+    {"incus_serials", &guest_hardware::incus_serials},
+    {"nic_roms", &guest_hardware::nic_roms},
+    {"before_qemu_7_2", &guest_hardware::before_qemu_7_2},
 };
 
 bool is_memory_size(int64_t bytes) { return bytes >= 0 && bytes <= guest_memory_max && bytes % (1 << 20) == 0; }
@@ -67,6 +73,12 @@ outcome<void> write_guest_hardware(const std::string& directory, const guest_har
 guest_hardware read_guest_hardware(const std::string& directory) {
   auto stored = parse_json_text(lxc::read_small(directory + hardware_file));
   return (stored ? guest_hardware_in(*stored) : std::nullopt).value_or(guest_hardware{});
+}
+
+std::string serials_of_foreign(const config_map& config) {
+  if (!config.contains("volatile.vsock_id")) return "legacy";
+  return std::ranges::any_of(config, [](auto& entry) { return entry.first.starts_with("volatile.vm."); }) ? "incus"
+                                                                                                          : "lxd";
 }
 
 bool is_windows(const config_map& config) { return lower(trimmed(get(config, "image.os"))).starts_with("windows"); }

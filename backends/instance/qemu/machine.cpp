@@ -5,6 +5,7 @@
 #include "backends/instance/qemu/machine_state.hpp"
 #include "backends/instance/qemu/qmp_values.hpp"
 #include "backends/instance/sockets.hpp"
+#include "backends/storage/root_disk.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -119,7 +120,7 @@ outcome<std::string> machine::free_port(port_use use) {
 }
 
 // A USB drive is connected only when it has its medium.
-outcome<void> machine::add_drive_devices(const drive_plan& drive) {
+outcome<void> machine::add_drive_devices(const drive_plan& drive, const drive_file& file) {
   bool usb = drive.bus == "usb";
   auto place = usb                 ? TRY(free_place_on(drive.bus, guest, TRY(taken_places())))
                : needs_port(drive) ? TRY(free_port(port_use::other))
@@ -128,8 +129,7 @@ outcome<void> machine::add_drive_devices(const drive_plan& drive) {
     qmp->post("object-del", {{"id", thread["id"]}});
     TRY(qmp->call("object-add", thread));
   }
-  for (auto& device : TRY(drive_devices(drive, guest.arch(), place, std::nullopt)))
-    TRY(qmp->call("device_add", device));
+  for (auto& device : TRY(drive_devices(drive, file, guest, place, std::nullopt))) TRY(qmp->call("device_add", device));
   auto path = std::string{peripherals} + "/" + device_id(drive.device);
   return usb ? only_success(qmp->call("qom-set", {{"path", path}, {"property", "attached"}, {"value", true}}))
              : outcome<void>{};
@@ -152,7 +152,7 @@ outcome<void> machine::add(const drive_plan& plan) {
   auto path = "/dev/fdset/" + std::to_string(number);
   auto done = only_success(qmp->call("object-add", limit_object(drive)))
                   .and_then([&] { return only_success(qmp->call("blockdev-add", drive_backend(drive, file, path))); })
-                  .and_then([&] { return add_drive_devices(drive); });
+                  .and_then([&] { return add_drive_devices(drive, file); });
   qmp->post("remove-fd", {{"fdset-id", number}}); // the block node has its own
   if (done) return {};
   static_cast<void>(remove(drive));
@@ -237,11 +237,13 @@ outcome<void> machine::limit(const disk_limit& disk) {
   if (!set && set.error().code == fault::not_found) return {}; // one that was not required
   if (!set) return tl::unexpected{set.error()};
   struct stat file {};
-  if (::stat(disk.path.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) return {};
+  if (::stat(disk.path.c_str(), &file) != 0 || !(S_ISREG(file.st_mode) || S_ISBLK(file.st_mode))) return {};
+  if (S_ISBLK(file.st_mode))
+    file.st_size = static_cast<off_t>(TRY(open_path(disk.path, O_RDONLY | O_NONBLOCK).and_then(disk_size)));
   auto nodes = TRY(qmp->call("query-named-block-nodes", {{"flat", true}}));
   for (const auto& node : nodes) {
     if (text_of(node, "node-name") != drive_node(disk.device)) continue;
-    if (file.st_size <= number_of(member_of(node, "image"), "virtual-size")) continue;
+    if (member_of(node, "ro") == true || file.st_size <= number_of(member_of(node, "image"), "virtual-size")) continue;
     auto grown = qmp->call("block_resize", {{"node-name", drive_node(disk.device)}, {"size", file.st_size}});
     if (!grown) return tl::unexpected{named(disk.device, grown.error())};
   }
@@ -269,7 +271,7 @@ outcome<void> machine::add(const nic_plan& plan) {
   for (const auto& each : vhost)
     if (auto passed = pass(vhosts, "vhost", each); !passed) return tl::unexpected{named(name, passed.error())};
   auto done = only_success(qmp->call("netdev_add", nic_backend_object(nic, taps, vhosts))).and_then([&] {
-    return only_success(qmp->call("device_add", nic_device(nic, guest.arch().bus, *port, true)));
+    return only_success(qmp->call("device_add", nic_device(nic, guest, *port, true)));
   });
   if (done) return {};
   qmp->post("netdev_del", {{"id", nic_backend(name)}});

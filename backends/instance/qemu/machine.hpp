@@ -5,6 +5,7 @@
 #include "backends/instance/qemu/job_watch.hpp"
 #include "backends/instance/qemu/launch.hpp"
 #include "backends/instance/qemu/machine_console.hpp"
+#include "backends/instance/qemu/machine_devices.hpp"
 #include "backends/instance/qemu/machine_shares.hpp"
 #include "backends/instance/qemu/qmp_client.hpp"
 
@@ -71,7 +72,7 @@ private:
   outcome<hardware_layout> hardware();
   outcome<std::set<std::string>> taken_places();
   outcome<std::string> free_port(port_use use);
-  outcome<void> add_drive_devices(const drive_plan& drive);
+  outcome<void> add_drive_devices(const drive_plan& drive, const drive_file& file);
   /// `inner`: the devices that go with it.
   outcome<void> remove_device(const std::string& device, const std::vector<std::string>& inner = {});
 

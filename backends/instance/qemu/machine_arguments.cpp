@@ -7,6 +7,7 @@
 #include "backends/instance/qemu/firmware.hpp"
 #include "backends/instance/qemu/helper/start_order.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/encoding.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -19,7 +20,7 @@ namespace {
 constexpr uint64_t memory_default = 1ULL << 30, memory_min = 64ULL << 20; // bytes
 constexpr uint32_t usb_major = 189;
 constexpr int console_bytes = 1 << 20;
-constexpr int ports_on_slot = 8, first_port_slot = 16;
+constexpr int ports_on_slot = 8, usual_first_slot = 0x16, slots_end = 0x1f; // the chipset has the last slot
 
 /// The CDs that every VM has. The loaders of public images look for their agent on a drive with a certain identity.
 struct built_in_cd {
@@ -63,14 +64,15 @@ outcome<T> of_device(const std::string& device, outcome<T> result) {
 void add_ports(command_line& to, int count, bool micro) {
   // Port N must get bus N + 1, and the micro profile's firmware numbers the buses from the last address to the first.
   const bool reversed = micro && to.arch().starter && to.hardware == hardware_layout::lxd;
+  auto first_slot = std::min(usual_first_slot, slots_end - (count + ports_on_slot - 1) / ports_on_slot);
   for (int i = 0; to.arch().ports && i < count; ++i) {
-    auto slot = first_port_slot + i / ports_on_slot;
+    auto slot = static_cast<char>(first_slot + i / ports_on_slot);
     json port{{"driver", "pcie-root-port"},
               {"id", port_name(reversed ? count - 1 - i : i)},
               {"bus", to.arch().root},
               {"chassis", i + 1},
               {"io-reserve", 0},
-              {"addr", json(std::to_string(slot) + "." + std::to_string(i % ports_on_slot))}};
+              {"addr", json(to_hex({&slot, 1}) + "." + std::to_string(i % ports_on_slot))}};
     // Where PCIe hot-plug is native, systemd names a NIC after a slot number (ens5) in preference to its bus.
     if (to.hardware == hardware_layout::legacy) port["slot"] = i + 1;
     if (i % ports_on_slot == 0) port["multifunction"] = true;
@@ -120,7 +122,7 @@ void add_fixed_devices(command_line& to, machine_ends& ends, bool with_scsi_thre
   for (const char* name : {"incus", "lxd"})
     add_port(to, std::string{"stock-"} + name, std::string{"org.linuxcontainers."} + name, {});
   to.add("-chardev", "socket,id=qmp,server=on,wait=off,fd=" + to.give(std::move(ends.qmp)));
-  to.add("-mon", "chardev=qmp,mode=control");
+  to.add("-qmp", "chardev:qmp");
 }
 
 /// Adds what the loaders of Canonical's images look for: they are started by a port or the board's name, and copy the
@@ -128,7 +130,7 @@ void add_fixed_devices(command_line& to, machine_ends& ends, bool with_scsi_thre
 /// virtio-fs would always prevent it.
 void add_lxd_devices(command_line& to, const machine_ends& ends) {
   add_port(to, lxd_layout_marker, "com.canonical.lxd", {});
-  if (to.arch().firmware) to.add("-smbios", "type=2,manufacturer=Troupe,product=LXD");
+  if (to.arch().uefi_mark) to.add("-smbios", "type=2,manufacturer=Troupe,product=LXD");
   if (ends.seed.empty()) return;
   to.add("-fsdev", std::string{"local,id=agent-share,security_model=none,readonly=on,path=/"} + agent_share);
   to.add_fixed("virtio-9p-", {{"fsdev", "agent-share"}, {"mount_tag", agent_share}});
@@ -146,6 +148,18 @@ std::vector<const drive_plan*> boot_order(const std::vector<drive_plan>& drives)
   return order;
 }
 
+/// By device. A NIC comes after the disks of its priority.
+std::map<std::string, int> boot_indexes(const std::vector<drive_plan>& drives, const std::vector<nic_plan>& nics,
+                                        int first) {
+  std::multimap<int, std::string, std::greater<>> order;
+  for (const auto* drive : boot_order(drives)) order.emplace(drive->boot_priority, drive->device);
+  for (const auto& nic : nics)
+    if (nic.boot_priority) order.emplace(*nic.boot_priority, name_of(nic));
+  std::map<std::string, int> out;
+  for (const auto& [priority, device] : order) out[device] = first++;
+  return out;
+}
+
 outcome<std::string> place_for(command_line& to, const drive_plan& plan) {
   auto id = device_id(plan.device);
   if (needs_port(plan)) return to.port_for(id);
@@ -160,7 +174,7 @@ outcome<void> add_drive(command_line& to, const drive_plan& plan, std::optional<
   to.add_json("-object", limit_object(plan));
   if (auto thread = io_thread_of(plan, to.arch()); !thread.is_null()) to.add_json("-object", thread);
   to.add_json("-blockdev", drive_backend(plan, file, path));
-  auto devices = TRY(drive_devices(plan, to.arch(), TRY(place_for(to, plan)), boot_index));
+  auto devices = TRY(drive_devices(plan, file, to.guest(), TRY(place_for(to, plan)), boot_index));
   if (identity != nullptr) devices.back()["device_id"] = identity;
   for (auto& device : devices) to.add_device(device);
   return {};
@@ -200,8 +214,11 @@ outcome<void> add_nic(command_line& to, const nic_plan& given, bool kvm) {
     if (!own) return fail_errno(errno, "Device \"" + name_of(plan) + "\"");
     tap_numbers.push_back(to.give(std::move(own)));
   }
-  to.add_json("-netdev", nic_backend_object(plan, tap_numbers, vhost_numbers));
-  to.add_device(nic_device(plan, to.arch().bus, to.port_for(id, port_use::nic), vhost_ready));
+  auto backend = nic_backend_object(plan, tap_numbers, vhost_numbers);
+  to.add("-netdev", to.guest().before_qemu_7_2 ? "tap" + option_text(backend, "type") : dump_json(backend));
+  auto device = nic_device(plan, to.guest(), to.port_for(id, port_use::nic), vhost_ready);
+  if (plan.boot_priority) device["bootindex"] = to.boot_indexes.at(name_of(plan));
+  to.add_device(device);
   return {};
 }
 
@@ -275,10 +292,13 @@ outcome<void> add_changing_devices(command_line& to, const boot_plan& plan, cons
       std::ssize(ends.shares) + std::ranges::count_if(drives, needs_port) + std::ssize(plan.pci) - passed_nics;
   auto ports = port_count(to.hardware, static_cast<int>(std::ssize(plan.nics) + passed_nics),
                           static_cast<int>(others) + (micro ? micro_spare_ports : spare_ports));
+  if (to.arch().ports && ports > ports_max)
+    return fail(fault::unsupported, "A VM can have at most " + std::to_string(ports_max - spare_ports) +
+                                        " NICs and other PCI devices; disks with io.bus=virtio-scsi do not count");
   add_ports(to, to.layout() ? to.layout()->ports : ports, micro);
-  int boot_index = micro ? 1 : 0; // there the kernel is the first
+  to.boot_indexes = boot_indexes(drives, plan.nics, micro ? 1 : 0); // there the kernel is the first
   for (auto* drive : boot_order(drives))
-    TRY(add_drive(to, *drive, boot_index++, host.shared_disks.contains(drive->device)));
+    TRY(add_drive(to, *drive, to.boot_indexes.at(drive->device), host.shared_disks.contains(drive->device)));
   TRY(add_seed(to, ends.seed));
   TRY(add_nics(to, plan, host.kvm));
   for (auto& share : ends.shares) add_share(to, share);

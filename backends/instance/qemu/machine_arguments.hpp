@@ -19,7 +19,7 @@ struct machine_host {
   bool kvm = false;
   uint64_t memory = 0;                    // bytes, for percentages
   std::vector<int> cpus;                  // online ones
-  std::string firmware_folder;            // instead of the architecture's own
+  std::string firmware_root;              // see `find_uefi_firmware`
   int first_descriptor = 0;               // number of the first one that QEMU gets
   const machine_layout* layout = nullptr; // of a machine whose state comes; without one it boots
   abilities processor = {};               // here, for that machine or for the plan's `cpu_features`
@@ -30,6 +30,8 @@ struct machine_host {
   unsigned address_bits = 40;              // of physical addresses
   std::set<std::string> shared_disks = {}; // devices whose files the source of a live migration has open
   int qemu_major = 0;                      // of its version
+  bool before_qemu_7_2 = false;
+  std::string machine_type = {}; // for a boot; empty: the newest
 };
 
 /// Before this version, QEMU aborts if a disk on an I/O thread is reopened, or loses its NBD client. A virtio-blk disk

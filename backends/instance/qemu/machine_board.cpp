@@ -56,6 +56,15 @@ outcome<guest_hardware> choose_hardware(const command_line& to, const boot_plan&
   if (arch.ports) out.nodes = guest_nodes(to.out.placement, size, memory_unit(plan.config, host));
   out.memory_max = TRY(hotplug_limit(plan.config, host, arch, size.memory));
   out.disk_mark = random_number() | 1;
+  auto serials = get(plan.config, vm_serials_key, "legacy");
+  out.lxd_serials = serials == "lxd";
+  out.incus_serials = serials == "incus";
+  if (!out.lxd_serials && !out.incus_serials && serials != "legacy")
+    return fail(fault::invalid, std::string{vm_serials_key} + " must be lxd, incus or legacy");
+  out.nic_roms = arch.is_x86() && std::ranges::any_of(plan.nics, [&](auto& nic) {
+                   return nic.boot_priority &&
+                          (boot_mode_of(plan.config, arch) == boot_mode::bios || on_bus(nic, out).bus != "virtio");
+                 });
   return out;
 }
 
@@ -63,7 +72,8 @@ outcome<guest_hardware> choose_hardware(const command_line& to, const boot_plan&
 // and so does one that is added later.
 unsigned most_cpus(const command_line& to, const machine_host& host, unsigned count, bool in_turn) {
   if (in_turn || !to.guest().nodes.empty() || to.arch().name == "aarch64") return count;
-  auto here = static_cast<unsigned>(std::min<size_t>(host.cpus.size(), cpus_max));
+  constexpr unsigned usual_slots = 64; // some guests do not boot with more
+  auto here = static_cast<unsigned>(std::min<size_t>(host.cpus.size(), count < usual_slots ? usual_slots : cpus_max));
   return std::max(count, here - here % to.guest().threads);
 }
 
@@ -137,7 +147,7 @@ outcome<void> add_kernel(command_line& to, const std::string& volume) {
 }
 
 outcome<void> add_uefi(command_line& to, const boot_plan& plan, const machine_host& host, bool secure) {
-  auto firmware = TRY(open_firmware(to.arch(), secure, host.firmware_folder, plan.root.path));
+  auto firmware = TRY(open_firmware(to.arch(), secure, plan.root.path, host.firmware_root));
   auto flash = [&to](const char* node, unique_fd file, bool readonly) {
     json bottom{{"driver", "file"}, {"filename", to.give_as_file(std::move(file))}, {"read-only", readonly}};
     to.add_json("-blockdev", json{{"driver", "raw"}, {"node-name", node}, {"read-only", readonly}, {"file", bottom}});
@@ -173,7 +183,9 @@ outcome<void> add_board(command_line& to, const boot_plan& plan, const machine_h
   auto size = TRY(size_board(to, plan, host, in_turn));
   if (!host.layout) TRY(check_vm_requirements(plan.config, secure));
   std::string machine = arch.machine;
-  if (host.layout) machine.replace(0, machine.find(','), host.layout->type);
+  to.out.guest.before_qemu_7_2 = host.before_qemu_7_2;
+  if (auto type = host.layout ? host.layout->type : host.machine_type; !type.empty())
+    machine.replace(0, machine.find(','), type);
   if (to.guest().nodes.empty()) machine += ",memory-backend=memory";
   if (uefi) machine += ",pflash0=firmware,pflash1=nvram";
   if (arch.smm) machine += secure ? ",smm=on" : ",smm=off";

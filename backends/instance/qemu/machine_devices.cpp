@@ -2,6 +2,7 @@
 
 #include "backends/instance/beneath.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
+#include "backends/instance/qemu/disk_identity.hpp"
 #include "backends/instance/qemu/vfio_nodes.hpp"
 #include "messages/try.hpp"
 
@@ -17,7 +18,6 @@ namespace troupe::qemu {
 namespace {
 
 constexpr size_t plain_name_max = 20; // QEMU's block nodes have names of 31 characters at most
-constexpr size_t serial_max = 36;     // of a SCSI disk; others show the first 20
 constexpr const char* scsi_bus = "scsi.0";
 
 /// FNV-1a: the same in every build, as names in a running machine have to be.
@@ -107,6 +107,7 @@ outcome<drive_file> open_drive(const drive_plan& plan, uint32_t mark, bool takes
   if (auto lock = lock_of_byte(F_RDLCK, byte_of_mark(mark)); mark != 0 && !readonly)
     ::fcntl(out.fd.get(), F_OFD_SETLK, &lock); // without it, a migration does not share the file
   out.block = S_ISBLK(st.st_mode);
+  out.large_sectors = out.block && TRY(is_partitioned_for_large_sectors(out.fd));
   ::fcntl(out.fd.get(), F_SETFL, out.direct ? O_DIRECT : 0); // from 9.1 on QEMU takes it only as it will be used
   return out;
 }
@@ -160,21 +161,20 @@ json io_thread_of(const drive_plan& plan, const architecture& arch) {
   return {{"qom-type", "iothread"}, {"id", part_name("io-", plan.device)}};
 }
 
-outcome<std::vector<json>> drive_devices(const drive_plan& plan, const architecture& arch, const std::string& place,
-                                         std::optional<int> boot_index) {
+outcome<std::vector<json>> drive_devices(const drive_plan& plan, const drive_file& file, const guest_hardware& guest,
+                                         const std::string& place, std::optional<int> boot_index) {
   auto id = device_id(plan.device);
-  auto serial = ("lxd_" + plan.device).substr(0, serial_max); // what guests' own configurations look for
-  auto short_serial = serial.substr(0, 20);
+  const auto& arch = guest.arch();
+  auto [serial, short_serial, identity] = serials_of(plan.device, guest);
   json out{{"id", id}, {"drive", drive_node(plan.device)}, {"serial", short_serial}};
   if (boot_index) out["bootindex"] = *boot_index;
   if (plan.shared) out["share-rw"] = true;
   bool is_cd = plan.kind == drive_kind::cdrom;
+  if (file.large_sectors && !is_cd && plan.bus != "sata")
+    out["logical_block_size"] = out["physical_block_size"] = large_sector_bytes;
   if (plan.bus == "virtio-scsi" || plan.bus == "usb") {
-    // The identity is what older QEMUs make of a long serial, and newer ones refuse to.
-    out.update({{"driver", is_cd ? "scsi-cd" : "scsi-hd"},
-                {"bus", scsi_bus},
-                {"serial", serial},
-                {"device_id", short_serial}});
+    out.update(
+        {{"driver", is_cd ? "scsi-cd" : "scsi-hd"}, {"bus", scsi_bus}, {"serial", serial}, {"device_id", identity}});
     if (plan.bus == "virtio-scsi" && !place.empty()) out["scsi-id"] = std::stoi(place);
     if (plan.bus == "virtio-scsi") return std::vector<json>(1, out);
     out.update({{"id", usb_medium_id(plan.device)}, {"bus", id + ".0"}});
@@ -233,22 +233,21 @@ outcome<nic_plan> with_queues(nic_plan plan, const architecture& arch, size_t cp
   return plan;
 }
 
-json nic_device(const nic_plan& plan, std::string_view bus, const std::string& port, bool vhost_ready) {
+json nic_device(const nic_plan& plan, const guest_hardware& guest, const std::string& port, bool vhost_ready) {
+  std::string_view bus = guest.arch().bus;
   json out{{"driver", "virtio-net-" + std::string{bus}},
            {"id", device_id(name_of(plan))},
            {"netdev", nic_backend(name_of(plan))},
            {"mac", plan.hwaddr}};
   if (!port.empty()) out["bus"] = port;
-  if (plan.bus == "e1000e") return out.update({{"driver", plan.bus}, {"romfile", ""}}), out;
+  if (bus == "pci" && !guest.nic_roms) out["romfile"] = ""; // UEFI has its own driver for virtio
+  if (plan.bus == "e1000e") return out.update({{"driver", plan.bus}}), out;
   if (plan.mtu > 0) out["host_mtu"] = plan.mtu;
   if (!plan.offloads)
     for (auto* feature : {"csum", "host_tso4", "host_tso6", "host_ecn", "host_ufo"}) out[feature] = false;
-  if (bus == "pci") {
-    out["romfile"] = ""; // booting over the network is the firmware's own
-    if (plan.queues.size() > 1) out["vectors"] = 2 * plan.queues.size() + 2;
-  }
+  if (bus == "pci" && plan.queues.size() > 1) out["vectors"] = 2 * plan.queues.size() + 2;
   if (plan.queues.size() > 1) out["mq"] = true;
-  if (vhost_ready) out["queue_reset"] = false; // vhost-net of Linux 6.1 lacks it
+  if (vhost_ready && !guest.before_qemu_7_2) out["queue_reset"] = false; // vhost-net of Linux 6.1 lacks it
   return out;
 }
 

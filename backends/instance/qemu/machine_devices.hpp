@@ -26,8 +26,9 @@ std::string limit_group(const std::string& file);
 /// A drive's file as it was opened.
 struct drive_file {
   unique_fd fd;
-  bool block = false;  // a block device
-  bool direct = false; // used without the host's cache
+  bool block = false;         // a block device
+  bool direct = false;        // used without the host's cache
+  bool large_sectors = false; // of 4096 bytes
 };
 /// `in_use`: another VM has it, unless this one `takes_over` from that. A `mark` other than 0 is a lock that lasts as
 /// long as the file is open. The target of a live migration recognizes the source's own file by it.
@@ -49,8 +50,8 @@ json limit_values(uint64_t read_bytes, uint64_t read_ops, uint64_t write_bytes, 
 json drive_backend(const drive_plan& plan, const drive_file& file, const std::string& path);
 /// The device, and for USB a second one that is plugged into it. `plan`: with its bus (`on_bus`). `place`: see
 /// `place_of`; empty: QEMU finds one.
-outcome<std::vector<json>> drive_devices(const drive_plan& plan, const architecture& arch, const std::string& place,
-                                         std::optional<int> boot_index);
+outcome<std::vector<json>> drive_devices(const drive_plan& plan, const drive_file& file, const guest_hardware& guest,
+                                         const std::string& place, std::optional<int> boot_index);
 inline bool needs_port(const drive_plan& plan) { return plan.bus == "virtio-blk" || plan.bus == "nvme"; }
 inline std::string usb_medium_id(const std::string& device) { return part_name("medium-", device); }
 /// The thread that serves a drive apart from QEMU's main loop; null if it has none of its own.
@@ -72,7 +73,7 @@ outcome<nic_plan> with_queues(nic_plan plan, const architecture& arch, size_t cp
 /// `bus`: as in the table of architectures. A `vhost_ready` NIC offers the guest only features that vhost-net has in
 /// every kernel, so its state can be loaded on hosts with and without vhost-net. Only NICs in states of older releases
 /// are not.
-json nic_device(const nic_plan& plan, std::string_view bus, const std::string& port, bool vhost_ready);
+json nic_device(const nic_plan& plan, const guest_hardware& guest, const std::string& port, bool vhost_ready);
 /// Opens vhost-net once for each queue, if it is `wanted`. Empty: it is not wanted, or the host does not provide it.
 /// Emulated VMs must not use it: QEMU would not notice when the kernel overwrites code that it has translated.
 outcome<std::vector<unique_fd>> open_vhost_net(const nic_plan& plan, bool wanted, const char* node = "/dev/vhost-net");

@@ -54,7 +54,7 @@ outcome<void> limit_group_of(const lxc::cgroup_tree& groups, const std::string& 
   for (const char* name : {"limits.cpu.allowance", "limits.cpu.priority", "limits.cpu.nodes", "limits.disk.priority"})
     if (auto value = get(config, name); !value.empty()) shares.emplace(name, value);
   if (!cpus.pinned.empty()) shares.emplace("limits.cpu", cpus.pinned); // as a number it is what the machine has
-  auto limits = lxc::limits_of(shares, key, host);
+  auto limits = lxc::limits_of(shares, host);
   if (!limits) return tl::unexpected{limits.error()};
   for (auto& limit : *limits) // a start does not fail for what may count one day
     if (starts) limit.unheeded.clear();

@@ -14,7 +14,7 @@ namespace troupe::qemu {
 namespace {
 
 constexpr std::string_view type_ending = "-machine", device_prefix = "dev-", layout_scsi_bus = "scsi.0";
-constexpr int64_t layout_cpus_max = 255, ports_max = 128, scsi_id_max = 255;
+constexpr int64_t layout_cpus_max = 255, scsi_id_max = 255;
 constexpr int64_t memory_max = int64_t{1} << 46;
 constexpr size_t abilities_max = 1024;
 
@@ -83,7 +83,7 @@ void read_nic(qmp_client& of, const std::string& name, machine_layout& into) {
     return property(of, std::string{peripherals} + "/" + name, key).value_or(json{});
   };
   if (value("netdev").is_null()) return;
-  if (value("queue_reset") == false) into.vhost_ready.insert(name);
+  if (value("queue_reset") != true) into.vhost_ready.insert(name);
   if (auto vectors = value("vectors"); value("mq") == true && vectors.is_number_unsigned())
     into.queues[name] = vectors.get<unsigned>() / 2 - 1;
 }
@@ -126,12 +126,17 @@ outcome<std::string> place_of(qmp_client& of, const std::string& device) {
   return port.is_string() ? usb_prefix + port.get<std::string>() : any_place;
 }
 
+outcome<std::string> read_machine_type(qmp_client& of) {
+  auto said = TRY(property(of, "/machine", "type"));
+  auto type = said.is_string() ? said.get<std::string>() : "";
+  if (type.ends_with(type_ending)) type.resize(type.size() - type_ending.size());
+  return is_type(type) ? type : "";
+}
+
 outcome<machine_layout> read_layout(qmp_client& of, const guest_hardware& guest) {
   machine_layout out;
   out.guest = guest;
-  auto type = TRY(property(of, "/machine", "type"));
-  if (type.is_string()) out.type = type.get<std::string>();
-  if (out.type.ends_with(type_ending)) out.type.resize(out.type.size() - type_ending.size());
+  out.type = TRY(read_machine_type(of));
   auto uuid = TRY(of.call("query-uuid"));
   out.uuid = text_of(uuid, "UUID");
   auto memory = TRY(of.call("query-memory-size-summary"));

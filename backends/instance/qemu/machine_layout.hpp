@@ -49,4 +49,9 @@ outcome<machine_layout> parse_layout(std::string_view text);
 /// their place begins; empty for the SCSI controller.
 outcome<void> check_fit(const machine_layout& layout, const std::map<std::string, std::string>& devices);
 
+/// With its version: "pc-q35-7.2".
+outcome<std::string> read_machine_type(qmp_client& of);
+
+inline constexpr int ports_max = 128;
+
 } // namespace troupe::qemu

@@ -39,36 +39,15 @@ bool is_processor(pid_t process, pid_t thread) {
   return name.starts_with("CPU ") || name.starts_with("ALL CPUs");
 }
 
-/// What is pinned to each CPU already.
-std::map<int, size_t> pinned_to(const std::vector<int>& cpus, const std::string& folder) {
-  std::map<int, size_t> out;
-  for (int cpu : cpus) out[cpu] = 0;
-  std::error_code gone;
-  for (auto& each : fs::directory_iterator{folder, gone}) {
-    auto process = read_process(each.path());
-    if (!process) continue;
-    for (auto thread : threads_of(process->pid)) {
-      cpu_set_t set;
-      if (::sched_getaffinity(thread, sizeof set, &set) < 0 || CPU_COUNT(&set) != 1) continue;
-      for (auto& [cpu, count] : out) count += CPU_ISSET(static_cast<size_t>(cpu), &set) ? 1 : 0;
-    }
-  }
-  return out;
-}
-
 } // namespace
 
-outcome<void> pin_processors(pid_t process, const std::vector<int>& cpus, const std::string& folder) {
-  auto load = pinned_to(cpus, folder);
+outcome<void> pin_processors(pid_t process, cpu_allocator& allocator, const std::string& key) {
   std::vector<pid_t> processors;
   for (auto thread : threads_of(process))
     if (is_processor(process, thread)) processors.push_back(thread);
-  if (processors.size() > load.size()) return {}; // some would share one while others wait
-  for (auto thread : processors) {
-    auto least = std::min_element(load.begin(), load.end(), [](auto& a, auto& b) { return a.second < b.second; });
-    if (!set_affinity(thread, {least->first})) return fail_errno(errno, "Cannot pin a vCPU");
-    ++least->second;
-  }
+  auto cpus = allocator.claim_fixed(key, processors.size());
+  for (size_t i = 0; i < cpus.size(); ++i)
+    if (!set_affinity(processors[i], {cpus[i]})) return fail_errno(errno, "Cannot pin a vCPU");
   return {};
 }
 

@@ -9,9 +9,8 @@
 
 namespace troupe::qemu {
 
-/// Gives each processor of a machine whose QEMU runs a CPU of its own (limits.cpu.pin_strategy=auto): those
-/// to which the fewest processors of this daemon's machines are pinned. `folder`: where all machines have theirs.
-outcome<void> pin_processors(pid_t process, const std::vector<int>& cpus, const std::string& folder);
+/// Pins each vCPU of a running VM to a CPU of its own (limits.cpu.pin_strategy=auto), if the host has that many.
+outcome<void> pin_processors(pid_t process, cpu_allocator& allocator, const std::string& key);
 /// Lets each vCPU run only where the placement says. One that it says nothing of may run on all `cpus`.
 outcome<void> apply_placement(pid_t process, const cpu_placement& placement, const std::vector<int>& cpus);
 

@@ -62,7 +62,7 @@ abilities read_abilities(qmp_client& of) {
 }
 
 abilities probe_abilities(const architecture& arch, bool kvm) {
-  std::string model = kvm ? arch.kvm_cpu : arch.tcg_cpu, program = arch.program;
+  std::string model = kvm ? arch.kvm_cpu : arch.tcg_cpu;
   auto sockets = make_socket_pair();
   if (!sockets) return {};
   // The conversation is there before the other begins: he reads it, and goes.
@@ -71,9 +71,9 @@ abilities probe_abilities(const architecture& arch, bool kvm) {
                            json{{"execute", expansion}, {"arguments", expansion_of(model)}}, json{{"execute", "quit"}}})
     words += dump_json(each) + "\n";
   if (send_with(sockets->ours.get(), words, -1) != static_cast<ssize_t>(words.size())) return {};
-  auto done = run_program({program.substr(program.rfind('/') + 1), "-nodefaults", "-no-user-config", "-S", "-display",
-                           "none", "-machine", arch.machine, "-m", "16", "-accel", kvm ? "kvm" : "tcg", "-cpu", model,
-                           "-chardev", "socket,id=qmp,fd=0", "-mon", "chardev=qmp,mode=control"},
+  auto done = run_program({arch.program, "-nodefaults", "-no-user-config", "-S", "-display", "none", "-machine",
+                           arch.machine, "-m", "16", "-accel", kvm ? "kvm" : "tcg", "-cpu", model, "-chardev",
+                           "socket,id=qmp,fd=0", "-qmp", "chardev:qmp"},
                           {sockets->theirs.get()});
   if (!done) return {};
   auto text = receive_waiting(sockets->ours.get());

@@ -24,7 +24,7 @@ outcome<unique_fd> start_tpm(const share_host& host, const tpm_plan& plan, const
   if (!sockets) return refused(sockets.error());
   std::vector<std::string> command{tpm_program,  "socket",
                                    "--tpm2",     "--terminate",
-                                   "--tpmstate", "dir=/shared,mode=0600",
+                                   "--tpmstate", "dir=/tmp,mode=0600",
                                    "--ctrl",     "type=unixio,clientfd=" + std::to_string(first_descriptor)};
   auto flags = hand_over_directory(folder, ids);
   if (!flags) return refused(flags.error());

@@ -14,7 +14,7 @@ std::vector<unique_fd> outputs_of(machine_ends& ends);
 /// else.
 std::string failed_server(std::string_view complaint, const std::vector<unique_fd>& outputs);
 
-inline constexpr const char* tpm_program = "/usr/bin/swtpm";
+inline constexpr const char* tpm_program = "swtpm";
 /// Shows the TPM's process, which must be idle, another directory with the same state.
 outcome<void> move_tpm(const share_host& host, const tpm_plan& plan, const id_range& ids, pid_t process);
 

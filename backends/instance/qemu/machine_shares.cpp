@@ -9,6 +9,7 @@
 #include "backends/storage/tree.hpp"
 #include "backends/storage/tree_walk.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/host_programs.hpp"
 
 #include <cerrno>
 #include <fcntl.h>
@@ -17,9 +18,6 @@
 namespace troupe::qemu {
 namespace {
 
-// Debian 12's place for the program that came with QEMU, and Debian 13's for a link to the one that came after it. Both
-// take all words below; what they say about themselves is another matter.
-constexpr const char* program = "/usr/lib/qemu/virtiofsd";
 constexpr const char* socket_name = "share";
 
 struct meeting {
@@ -44,8 +42,9 @@ std::string flags_of(const mount_plan& plan) {
   return out;
 }
 
+// Both the virtiofsd that came with QEMU and its successor take these.
 std::vector<std::string> command_of(const mount_plan& plan) {
-  return {program,
+  return {"virtiofsd",
           "--fd=" + std::to_string(first_descriptor),
           "--rlimit-nofile=0",
           "--thread-pool-size=" + std::to_string(plan.threads),
@@ -59,11 +58,9 @@ std::vector<std::string> command_of(const mount_plan& plan) {
 
 } // namespace
 
-outcome<unique_fd> start_server(const share_host& host, const std::vector<std::string>& command,
-                                const std::string& flags, const id_range& ids, unique_fd folder, unique_fd socket,
-                                const char* verb) {
-  if (::access(command[0].c_str(), X_OK) < 0)
-    return fail(fault::unsupported, "the program " + command[0] + " is not installed");
+outcome<unique_fd> start_server(const share_host& host, std::vector<std::string> command, const std::string& flags,
+                                const id_range& ids, unique_fd folder, unique_fd socket, const char* verb) {
+  command[0] = TRY(require_program(command[0]));
   auto maps = maps_of(ids, "");
   if (!maps) return tl::unexpected{maps.error()};
   auto output = bounded_output();

@@ -29,9 +29,8 @@ struct machine_share {
 
 /// Starts a program that sees `folder` as /shared and has `socket` as descriptor 5, and the ids of the range only; it
 /// is to end with its socket. `flags`: of helper/start_order.hpp. Returns what it prints.
-outcome<unique_fd> start_server(const share_host& host, const std::vector<std::string>& command,
-                                const std::string& flags, const id_range& ids, unique_fd folder, unique_fd socket,
-                                const char* verb = "share");
+outcome<unique_fd> start_server(const share_host& host, std::vector<std::string> command, const std::string& flags,
+                                const id_range& ids, unique_fd folder, unique_fd socket, const char* verb = "share");
 
 /// Makes a flat directory that only such a program uses belong to the program's root user: by an idmapped mount if the
 /// file system has them, else by its owners on disk. Returns the flags for `start_server`.

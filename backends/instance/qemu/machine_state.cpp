@@ -1,7 +1,9 @@
 #include "backends/instance/qemu/machine_state.hpp"
 
+#include "backends/instance/lxc/proc_facts.hpp"
 #include "backends/instance/qemu/qmp_values.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -69,7 +71,41 @@ outcome<void> write_header(machine& it, const unique_fd& to) {
   return {};
 }
 
+// From version 11 on, QEMU refuses a regular file as "fd:". As "file:" it needs the exact access mode.
+outcome<void> transfer_state(machine& it, const char* command, const unique_fd& file, int mode) {
+  TRY(prepare_migration(it, file, migration_end::plain));
+  auto run = [&](const std::string& uri) {
+    return it.qmp->call(command, {{"uri", uri}}).and_then([&](const json&) { return await_migration(it); });
+  };
+  auto version = TRY(it.qmp->call("query-version"));
+  if (number_of(member_of(version, "qemu"), "major") < 10) return run(std::string{"fd:"} + memory_stream);
+  it.qmp->post("closefd", {{"fdname", memory_stream}});
+  auto own = TRY(open_path("/proc/self/fd/" + std::to_string(file.get()), mode));
+  auto set = number_of(TRY(it.qmp->call("add-fd", json::object(), own.get())), "fdset-id", -1);
+  auto done = run("file:/dev/fdset/" + std::to_string(set) + ",offset=" + std::to_string(header_bytes));
+  it.qmp->post("remove-fd", {{"fdset-id", set}});
+  return done;
+}
+
+/// In KiB. Memory that is locked for passthrough counts again.
+uint64_t allocated_by(pid_t process) {
+  uint64_t sum = 0;
+  for (const char* field : {"VmRSS", "HugetlbPages", "VmLck"})
+    sum += std::strtoull(lxc::read_status(process, field).c_str(), nullptr, 10);
+  return sum;
+}
+
 } // namespace
+
+outcome<void> await_allocation(machine& it, const std::function<void(uint64_t bytes)>& progress) {
+  for (uint64_t most = 0;;) {
+    auto status = first_status(it);
+    if (status || status.error().code != fault::timed_out) return status.map([](auto&&) {});
+    auto now = allocated_by(it.process.pid);
+    if (now <= std::exchange(most, now)) return tl::unexpected{status.error()};
+    progress(now << 10);
+  }
+}
 
 outcome<std::string> first_status(machine& it) {
   return it.qmp->call("query-status", json::object(), -1, start_patience).map([](const json& said) {
@@ -142,11 +178,7 @@ outcome<void> stand_still(machine& it) { return only_success(it.qmp->call("stop"
 outcome<void> save_state(machine& it, const unique_fd& to) {
   return stand_still(it)
       .and_then([&] { return write_header(it, to); })
-      .and_then([&] { return prepare_migration(it, to, migration_end::plain); })
-      .and_then([&] {
-        return only_success(it.qmp->call("migrate", {{"uri", std::string{"fd:"} + memory_stream}}));
-      })
-      .and_then([&] { return await_migration(it); })
+      .and_then([&] { return transfer_state(it, "migrate", to, O_WRONLY); })
       .and_then([&] { return await_settled(it); });
 }
 
@@ -160,11 +192,7 @@ outcome<machine_layout> read_header(const unique_fd& from) {
 }
 
 outcome<void> load_state(machine& it, const unique_fd& from) {
-  return prepare_migration(it, from, migration_end::plain)
-      .and_then([&] {
-        return only_success(it.qmp->call("migrate-incoming", {{"uri", std::string{"fd:"} + memory_stream}}));
-      })
-      .and_then([&] { return await_migration(it); });
+  return transfer_state(it, "migrate-incoming", from, O_RDONLY);
 }
 
 outcome<void> go_on(machine& it) {

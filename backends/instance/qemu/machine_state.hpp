@@ -66,4 +66,7 @@ outcome<void> await_migration(machine& it, std::string_view before = {}, const m
                               const std::function<outcome<void>(const memory_progress&, bool is_last)>& progress = {});
 outcome<void> only_success(outcome<json> answer);
 
+/// Waits for the first answer of a new QEMU for as long as its memory grows, which is reported twice a minute.
+outcome<void> await_allocation(machine& it, const std::function<void(uint64_t bytes)>& progress);
+
 } // namespace troupe::qemu

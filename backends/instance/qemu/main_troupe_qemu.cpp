@@ -13,6 +13,7 @@
 #include "backends/instance/qemu/helper/start_order.hpp"
 #include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
+#include "runtime/base/core_scheduling.hpp"
 #include "runtime/base/io.hpp"
 
 #include <array>
@@ -73,6 +74,9 @@ outcome<void> note_process(pid_t pid) {
 /// In the process that becomes the program; returns only on failure.
 error become_program(const start_order& order, pid_t own_pid, const shared_folder& folder) {
   for (int fd : {directory_descriptor, output_descriptor}) ::fcntl(fd, F_SETFD, FD_CLOEXEC);
+  if (has_core_scheduling() &&
+      ::prctl(PR_SCHED_CORE, PR_SCHED_CORE_CREATE, 0, PR_SCHED_CORE_SCOPE_THREAD_GROUP, 0) != 0)
+    return fail_errno(errno, "Cannot turn on core scheduling").value();
   auto confined = enter_sandbox({order.command[0], order.kvm, order.boot, identity_of(own_pid), folder.mount.get(),
                                  folder.users.get(), folder.mount ? -1 : directory_descriptor});
   if (!confined) return confined.error();
@@ -138,8 +142,9 @@ outcome<void> start(int count, char** words, bool shares) {
 outcome<void> reshare(int count, char** words) {
   auto directory = TRY(open_shared(TRY(read_order(count, words, true))));
   if (::setns(first_descriptor, CLONE_NEWNS) != 0) return fail_errno(errno, "Cannot enter the program's sandbox");
-  ::umount2("/shared", MNT_DETACH); // an earlier attempt may have done that
-  if (::move_mount(directory.mount.get(), "", AT_FDCWD, "/shared", MOVE_MOUNT_F_EMPTY_PATH) == 0) return {};
+  const char* point = ::access("/shared", F_OK) == 0 ? "/shared" : "/tmp"; // the first: an older release started it
+  ::umount2(point, MNT_DETACH);                                            // an earlier attempt may have done that
+  if (::move_mount(directory.mount.get(), "", AT_FDCWD, point, MOVE_MOUNT_F_EMPTY_PATH) == 0) return {};
   return fail_errno(errno, "Cannot replace the program's directory");
 }
 

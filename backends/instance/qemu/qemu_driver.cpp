@@ -10,6 +10,8 @@
 #include "backends/instance/qemu/qmp_values.hpp"
 #include "backends/instance/qemu/volume_switch.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/host_programs.hpp"
+#include "runtime/base/size.hpp"
 
 #include <csignal>
 #include <fcntl.h>
@@ -41,10 +43,14 @@ tl::unexpected<error> not_running() { return fail(fault::wrong_state, "The virtu
 std::string driver::directory_of(const std::string& key) const { return place_.directory + "/" + folder_of(key); }
 
 // The strategy "auto" chooses only when the VM starts.
-outcome<void> driver::place_processors(const config_map& config, pid_t qemu, const cpu_placement& placement,
-                                       bool starts) {
+outcome<void> driver::place_processors(const std::string& key, const config_map& config, pid_t qemu,
+                                       const cpu_placement& placement, bool starts) {
   bool is_automatic = placement.allowed.empty() && get(config, "limits.cpu.pin_strategy") == "auto";
-  if (is_automatic) return starts ? pin_processors(qemu, host_.facts.cpus, place_.directory) : outcome<void>{};
+  if (is_automatic) return starts ? pin_processors(qemu, *place_.cpus, key) : outcome<void>{};
+  cpu_claim pinned;
+  for (const auto& cpus : placement.allowed)
+    if (cpus.size() == 1) pinned.cpus.push_back(cpus.front());
+  place_.cpus->set(key, pinned);
   return starts && placement.allowed.empty() ? outcome<void>{} : apply_placement(qemu, placement, host_.facts.cpus);
 }
 
@@ -73,7 +79,7 @@ outcome<std::shared_ptr<machine>> driver::boot(const boot_plan& plan, const std:
     return fill_folder(plan, hardware, directory, parts_, agent);
   });
   if (!ends) return tl::unexpected{ends.error()};
-  host->firmware_folder = parts_.firmware_folder;
+  host->firmware_root = parts_.firmware_root;
   auto groups = make_groups(place_.cgroup, plan.key);
   if (!groups) return tl::unexpected{groups.error()};
   if (auto served = start_servers(*ends, {place_.helper, *groups, directory}, plan); !served)
@@ -81,8 +87,7 @@ outcome<std::shared_ptr<machine>> driver::boot(const boot_plan& plan, const std:
   auto servers = outputs_of(*ends);
   auto command = make_command(plan, *host, std::move(*ends));
   if (!command) return tl::unexpected{command.error()};
-  if (::access(command->words[0].c_str(), X_OK) < 0)
-    return fail(fault::unsupported, "The program " + command->words[0] + " is not installed");
+  command->words[0] = TRY(require_program(command->words[0]));
   auto cpus = machine_processors(plan.config, *host);
   if (auto done = limit_group_of(cgroups_, plan.key, plan.config, host_.facts, *cpus, true); !done)
     return tl::unexpected{done.error()};
@@ -94,8 +99,11 @@ outcome<std::shared_ptr<machine>> driver::boot(const boot_plan& plan, const std:
   if (!process) return tl::unexpected{process.error()};
   auto it = meet(plan.key, directory, *process);
   if (!it) return it;
-  auto runs = from ? (*from)(**it) : await_running(**it);
-  if (runs) runs = place_processors(plan.config, process->pid, placement, true);
+  auto runs = await_allocation(**it, [&](uint64_t bytes) {
+    news_->tell({plan.key, "allocating", "QEMU has allocated " + size_text(bytes >> 20 << 20)});
+  });
+  if (runs) runs = from ? (*from)(**it) : await_running(**it);
+  if (runs) runs = place_processors(plan.key, plan.config, process->pid, placement, true);
   if (runs) news_->tell(accelerator_news(plan, *host));
   if (runs) return it;
   if (auto said = last_words(*output); !said.empty() && (*it)->qmp->over())
@@ -114,6 +122,7 @@ outcome<boot_result> driver::start_with(const boot_plan& plan, const origin* fro
   }
   auto process = (*it)->process;
   boot_result result{process.pid, process.pid, process.start, open_process(process.pid), open_process(process.pid)};
+  result.machine_type = read_machine_type(*(*it)->qmp).value_or("");
   if (result.leader_pidfd && result.monitor_pidfd && read_process(directory)) return result;
   sweep(plan.key);
   return fail(fault::backend_failed, "The virtual machine ended as soon as it was started");
@@ -247,7 +256,7 @@ outcome<void> driver::limit(const std::string& key, const config_map& config, co
     TRY(resize_memory(m, config, host));
     TRY(m.have_processors(cpus.count));
     TRY(limit_group_of(cgroups_, key, config, host_.facts, cpus, false));
-    TRY(place_processors(config, m.process.pid, placement_of(config, cpus, host), false));
+    TRY(place_processors(key, config, m.process.pid, placement_of(config, cpus, host), false));
     for (const auto& disk : disks) TRY(m.limit(disk));
     return {};
   });
@@ -270,6 +279,7 @@ outcome<void> driver::finish_write(const unique_fd& file) {
 std::vector<pid_t> driver::sweep(const std::string& key) {
   forget(key);
   auto hanging = lxc::clear_away(cgroups_, key, kill_patience);
+  place_.cpus->set(key, {});
   std::error_code ignored;
   fs::remove_all(directory_of(key), ignored);
   return hanging;

@@ -1,5 +1,6 @@
 #include "backends/instance/qemu/qemu_host.hpp"
 
+#include "backends/host/program_versions.hpp"
 #include "backends/host/replace_file.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "backends/instance/qemu/direct_boot.hpp"
@@ -21,7 +22,7 @@ constexpr std::chrono::seconds first_probe_wait{2}; // requests for the server's
 
 std::string emulator() {
   auto* arch = find_architecture(own_architecture);
-  return arch ? arch->program : "/usr/bin/qemu-system-" + std::string{own_architecture};
+  return find_program(arch ? arch->program : "qemu-system-" + std::string{own_architecture});
 }
 
 /// From "address sizes : 46 bits physical, 48 bits virtual", which only x86 has.
@@ -45,15 +46,24 @@ std::string identity_of_program() {
 
 /// From "QEMU emulator version 7.2.22 (Debian ...)". Empty: it is not installed, or has no SPICE.
 std::string ask_version(bool with_spice) {
+  if (emulator().empty()) return {};
   std::vector<std::string> words{emulator(), "--version"};
   if (with_spice) words.insert(words.begin() + 1, {"-spice", "disable-ticketing=on"});
-  auto said = run_program(std::move(words));
-  if (!said) return {};
-  constexpr std::string_view before = "version ";
-  auto at = said->find(before);
-  if (at == std::string::npos) return {};
-  at += before.size();
-  return said->substr(at, said->find_first_of(" \n", at) - at);
+  return version_in(run_program(std::move(words)).value_or(""));
+}
+
+// A QEMU may lack the type of the last boot: it is an older one, or has dropped that type.
+outcome<std::string> machine_type_for(const config_map& config, const architecture& arch) {
+  auto wanted = get(config, "boot.machine_type");
+  std::string type{wanted.empty() ? get(config, machine_type_key) : wanted};
+  if (type.empty() || type == "latest") return "";
+  auto family = std::string{split(arch.machine, ',').front()} + '-';
+  if (type.find(family) != std::string::npos && type.find(' ') == std::string::npos &&
+      description_by({arch.program, "-machine", "help"}).find('\n' + type + ' ') != std::string::npos)
+    return type;
+  if (wanted.empty()) return "";
+  return fail(fault::unsupported, "boot.machine_type must be latest, or a type with \"" + family +
+                                      "\" and a version from: " + arch.program + " -machine help");
 }
 
 } // namespace
@@ -147,7 +157,13 @@ outcome<machine_host> qemu_host::offer(const boot_plan& plan, const machine_layo
   out.first_descriptor = first_descriptor;
   out.spice = !is_micro(plan.config) && spice();
   out.layout = layout;
-  out.qemu_major = parse_number<int>(version().substr(0, version().find('.'))).value_or(0);
+  if (is_known) {
+    const auto& arch = *find_architecture(plan.architecture);
+    auto installed = version_of_program(arch.program);
+    out.qemu_major = parse_number<int>(installed.substr(0, installed.find('.'))).value_or(0);
+    out.before_qemu_7_2 = is_older(installed, "7.2");
+    if (layout == nullptr) out.machine_type = TRY(machine_type_for(plan.config, arch));
+  }
   if (auto* architecture = find_architecture(plan.architecture);
       architecture != nullptr && architecture->is_x86() && (layout != nullptr || !plan.cpu_features.empty()))
     out.processor = processor(*architecture, out.kvm);

@@ -17,7 +17,7 @@ struct parts {
   std::function<outcome<void>(const std::string& path, const std::map<std::string, std::string>& files,
                               const std::string& agent)>
       write_seed;
-  std::string firmware_folder = {}; // instead of the distribution's
+  std::string firmware_root = {}; // see `find_uefi_firmware`
 };
 std::unique_ptr<instance_driver> make_driver(qemu_place place, parts with);
 

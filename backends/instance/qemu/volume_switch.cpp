@@ -122,7 +122,7 @@ outcome<void> switch_to_volume(machine& it, const volume_change& change, const s
   TRY(switch_disk(it, change.root, disk, nodes.contains(disk)));
   if (nodes.contains(nvram_node)) TRY(switch_nvram(it, change.to.path, nvram, nodes.contains(nvram)));
   for (auto pid : processes)
-    if (change.tpm && lxc::read_small("/proc/" + std::to_string(pid) + "/cmdline").starts_with(tpm_program))
+    if (change.tpm && lxc::read_small("/proc/" + std::to_string(pid) + "/comm").starts_with(tpm_program))
       TRY(move_tpm(host, *change.tpm, change.ids, pid));
   // QEMU must close the old volume's files, which it also has in the sets of its command line.
   for (auto& node : nodes)

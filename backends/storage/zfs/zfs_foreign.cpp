@@ -7,7 +7,6 @@
 #include "messages/config_key.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
-#include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
 
 #include <sys/ioctl.h>
@@ -130,9 +129,9 @@ outcome<bool> zfs_store::outlast_foreign_snapshots(const std::string& handle) {
   }
   if (std::ranges::any_of(snapshots, [&](auto& one) { return is_taken(one.name); })) return false;
   if (snapshots.front().txg <= *last_with_data)
-    return fail(fault::in_use, "A deleted volume keeps " + size_text(TRY(calls_.number(name, "used"))) +
-                                   " until its foreign snapshots expire; to free that now, run: zfs destroy " + name +
-                                   "@%");
+    return fail(fault::in_use, "A deleted volume keeps " + std::to_string(TRY(calls_.number(name, "used")) >> 20) +
+                                   " MiB until its foreign snapshots expire; to free that now, run: zfs destroy " +
+                                   name + "@%");
   return calls_.run({"zfs", "destroy", name + "@%"}).map([](auto&&) { return true; });
 }
 

@@ -61,13 +61,13 @@ outcome<void> shift(int mount, bool recursive, const id_maps& ids) {
   return set_attributes(mount, attributes, recursive, "map the ids of");
 }
 
-outcome<device_tree> open_tmpfs(const std::string& size, uint32_t owner) {
+outcome<device_tree> open_tmpfs(const std::string& size, file_owner owner) {
   unique_fd context{static_cast<int>(::syscall(SYS_fsopen, "tmpfs", FSOPEN_CLOEXEC))};
-  auto id = std::to_string(owner);
   auto set = [&](const char* key, const std::string& value) {
     return ::syscall(SYS_fsconfig, context.get(), FSCONFIG_SET_STRING, key, value.c_str(), 0) == 0;
   };
-  bool good = context && set("mode", "0755") && set("uid", id) && set("gid", id) && (size.empty() || set("size", size));
+  bool good = context && set("mode", "0755") && set("uid", std::to_string(owner.uid)) &&
+              set("gid", std::to_string(owner.gid)) && (size.empty() || set("size", size));
   good = good && ::syscall(SYS_fsconfig, context.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) == 0;
   unique_fd mount{good ? static_cast<int>(::syscall(SYS_fsmount, context.get(), FSMOUNT_CLOEXEC,
                                                     MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV))
@@ -136,7 +136,7 @@ outcome<device_tree> open_mount(schema::MountView::Reader from, const id_maps& i
   auto source = text(from.getSource());
   outcome<device_tree> tree;
   if (source.empty()) {
-    tree = open_tmpfs(text(from.getOptions()), host_id(ids.uids, 0));
+    tree = open_tmpfs(text(from.getOptions()), root_in(ids));
   } else {
     auto opened = open_beneath(source, text(from.getBeneath()), O_PATH);
     if (!opened && errno == ENOENT && !from.getRequired()) return device_tree{};

@@ -42,7 +42,7 @@ outcome<unique_fd> enter_mounts(int leader) {
 
 /// What the device is mounted on: made by the instance's root where it is missing. Links of the instance resolve inside
 /// it.
-outcome<unique_fd> make_target(int root, const std::string& path, bool directory, uid_t owner) {
+outcome<unique_fd> make_target(int root, const std::string& path, bool directory, file_owner owner) {
   file_identity as_owner{owner};
   ::umask(022);
   if (directory) return make_directories(root, path);
@@ -111,7 +111,7 @@ outcome<void> detach(int root, int proc, const std::string& path, const look& de
 }
 
 /// The empty file that a node was mounted on.
-void remove_target(int root, const std::string& path, uid_t owner) {
+void remove_target(int root, const std::string& path, file_owner owner) {
   file_identity as_owner{owner};
   auto file = open_confined(root, path, O_PATH);
   struct stat st {};
@@ -121,7 +121,7 @@ void remove_target(int root, const std::string& path, uid_t owner) {
     ::unlinkat(parent.get(), parts->name.c_str(), 0);
 }
 
-outcome<void> add(const device_tree& tree, int leader, const std::string& path, uid_t owner) {
+outcome<void> add(const device_tree& tree, int leader, const std::string& path, file_owner owner) {
   auto root = enter_mounts(leader);
   if (!root) return tl::unexpected{root.error()};
   auto target = make_target(root->get(), path, tree.is_directory, owner);
@@ -131,7 +131,7 @@ outcome<void> add(const device_tree& tree, int leader, const std::string& path, 
   return {};
 }
 
-outcome<void> take_away(schema::PlugJob::Reader request, int leader, uid_t owner) {
+outcome<void> take_away(schema::PlugJob::Reader request, int leader, file_owner owner) {
   auto proc = own_descriptors();
   if (!proc) return tl::unexpected{proc.error()};
   look device{request};
@@ -148,7 +148,7 @@ outcome<void> take_away(schema::PlugJob::Reader request, int leader, uid_t owner
 outcome<void> run_plug(job_context& job, schema::PlugJob::Reader request) {
   auto leader = open_leader(request.getLeader(), request.getHostId(), request.getIdCount());
   if (!leader) return tl::unexpected{leader.error()};
-  uid_t owner = request.getIdCount() > 0 ? request.getHostId() : 0;
+  auto owner = request.getIdCount() > 0 ? root_in(maps_of_process(request.getLeader())) : file_owner{};
   outcome<void> done;
   if (request.getRemove()) {
     done = take_away(request, leader->get(), owner);

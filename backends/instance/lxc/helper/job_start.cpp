@@ -10,7 +10,9 @@
 #include "backends/instance/lxc/helper/udev_support.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "messages/config_map.hpp"
+#include "runtime/base/text.hpp"
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <chrono>
@@ -47,9 +49,16 @@ bool await_link_change(std::chrono::steady_clock::time_point deadline) {
 /// the cause, the others follow from it.
 std::string first_error(const std::string& log_file) {
   auto log = read_small(log_file);
-  auto at = log.find(" ERROR ");
-  if (at == std::string::npos) return {};
-  auto line = log.substr(at, log.find('\n', at) - at);
+  auto lines = split(log, '\n');
+  auto is_error = [](std::string_view one) { return one.find(" ERROR ") != std::string_view::npos; };
+  // An optional mount logs that too. One that is needed is followed by another error.
+  auto is_cause = [&](std::string_view one) {
+    return is_error(one) && one.find("safe_mount") == std::string_view::npos;
+  };
+  auto at = std::ranges::find_if(lines, is_cause);
+  if (at == lines.end()) at = std::ranges::find_if(lines, is_error);
+  if (at == lines.end()) return {};
+  std::string line{at->substr(at->find(" ERROR "))};
   for (int dash = 0; dash < 2; ++dash) {
     auto cut = line.find(" - ");
     if (cut == std::string::npos) break;

@@ -86,7 +86,7 @@ outcome<root_view> mount_overlay(const std::string& stage, schema::RootView::Rea
   // Paths of volumes may hold ',' or ':'; only the parts below the common parent show here, and those are ours.
   auto options = writable ? "lowerdir=" + stage + "/lower,upperdir=" + on_stage(upper) + ",workdir=" + on_stage(work)
                           : "lowerdir=" + on_stage(upper) + ":" + stage + "/lower";
-  root_view view{stage + "/merged/rootfs", mapped ? root.getHostId() : 0};
+  root_view view{stage + "/merged/rootfs", mapped ? root_in(maps_of(root)) : file_owner{}};
   // overlayfs keeps the credentials of who mounts it for its own work; only the guest's root has an id on mapped
   // layers.
   file_identity as_guest_root{view.owner};
@@ -106,15 +106,15 @@ outcome<root_view> mount_directory(const std::string& stage, schema::RootView::R
   if (!map) return tl::unexpected{map.error()};
   if (auto mounted = mount_clone(text(root.getPath()) + "/rootfs", stage + "/merged", map->get()); !mounted)
     return tl::unexpected{mounted.error()};
-  return root_view{stage + "/merged", mapped || root.getShifted() ? root.getHostId() : 0};
+  return root_view{stage + "/merged", mapped || root.getShifted() ? root_in(maps_of(root)) : file_owner{}};
 }
 
 } // namespace
 
-file_identity::file_identity(uid_t owner) {
-  if (owner == 0) return;
-  ::setfsgid(owner);
-  ::setfsuid(owner); // takes the file capabilities away, which are given back here
+file_identity::file_identity(file_owner owner) {
+  ::setfsgid(owner.gid);
+  if (owner.uid == 0) return;
+  ::setfsuid(owner.uid); // takes the file capabilities away, which are given back here
   cap_t caps = cap_get_proc();
   for (auto cap :
        {CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH, CAP_FOWNER, CAP_FSETID, CAP_MKNOD, CAP_LINUX_IMMUTABLE}) {

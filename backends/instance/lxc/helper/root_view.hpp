@@ -10,16 +10,22 @@
 
 namespace troupe::lxc {
 
+struct file_owner {
+  uid_t uid = 0;
+  gid_t gid = 0;
+};
+inline file_owner root_in(const id_maps& maps) { return {host_id(maps.uids, 0), host_id(maps.gids, 0)}; }
+
 /// An instance's root file system as this process sees it.
 struct root_view {
-  std::string path; // the directory that is "/" inside
-  uid_t owner = 0;  // the id that is the guest's root in this view
+  std::string path;      // the directory that is "/" inside
+  file_owner owner = {}; // the guest's root in this view
 };
 
-/// Acts on files as `owner` (and its group), with all capabilities, until the end of the scope.
+/// Acts on files as `owner`, with all capabilities, until the end of the scope.
 class file_identity {
 public:
-  explicit file_identity(uid_t owner);
+  explicit file_identity(file_owner owner);
   ~file_identity();
   file_identity(const file_identity&) = delete;
   file_identity& operator=(const file_identity&) = delete;

@@ -30,6 +30,11 @@ constexpr const char* readable[] = {
     "/usr/share/OVMF",
     "/usr/share/AAVMF",
     "/usr/share/seabios",
+    "/usr/share/seavgabios",
+    "/usr/share/ipxe",
+    "/usr/share/qemu-kvm",
+    "/usr/local/lib",
+    "/usr/local/share/qemu",
     "/usr/share/qemu-efi-aarch64",
 };
 constexpr unsigned null_major = 1, null_minor = 3, kvm_major = 10, kvm_minor = 232;
@@ -71,11 +76,15 @@ outcome<std::vector<mount_point>> sandbox_mounts(const sandbox_plan& plan, const
     TRY(add(std::string{"/"} + agent_share, copy_mount(plan.run_directory, agent_share, system_attributes)));
   TRY(add("/run", private_tmpfs(plan, false)));
   if (plan.shared < 0) {
+    if (const char* zone = "/etc/localtime"; access(zone, R_OK) == 0) // for the clock of Windows
+      TRY(add(zone, copy_mount(AT_FDCWD, zone, system_attributes)));
     TRY(add(memory_folder, private_tmpfs(plan, true)));
     TRY(add(vfio_directory, vfio_tmpfs(plan)));
   } else {
     TRY(add("/proc", new_mount("proc", {}, data_attributes))); // of the PID namespace whose first process this is
-    mounts.push_back({"/shared", unique_fd{fcntl(plan.shared, F_DUPFD_CLOEXEC, 0)}});
+    // Ubuntu's AppArmor profile of swtpm allows only a few directories.
+    mounts.push_back(
+        {plan.program.ends_with("/swtpm") ? "/tmp" : "/shared", unique_fd{fcntl(plan.shared, F_DUPFD_CLOEXEC, 0)}});
   }
   return mounts;
 }
