@@ -76,7 +76,13 @@ outcome<void> enter_project_of(rest_request& one, const route& row, const snapsh
   one.project = one.head->project;
   // Of the others nobody learns which ones there are.
   bool is_known = one.head->who.knows(one.project) || one.project == "default" || shows_image_secret(one);
-  if (!is_known || !records.get(table::projects, one.project)) return fail(fault::not_found, "Project not found");
+  if (!is_known || !records.get(table::projects, one.project)) {
+    // `lxc` names its project in every request, also in the one that creates it.
+    if (!row.pattern.starts_with("/1.0/projects")) return fail(fault::not_found, "Project not found");
+    auto in_default = std::make_shared<header>(*one.head);
+    one.project = in_default->project = "default";
+    one.head = std::move(in_default);
+  }
   if (auto judged = judge_shared(one.head->who, one.project, row, one.parameters, records); !judged) return judged;
   auto* shared = find_shared_collection(row);
   if (!shared || !shared->moves_in || one.project == "default") return {};

@@ -25,6 +25,7 @@ struct BackupsPost {
   containerOnly        @3 :Bool;
   optimizedStorage     @4 :Bool;
   compressionAlgorithm @5 :Text;               # "gzip", "zstd-19", "none"; empty: as the project or the server says
+  version              @6 :UInt32 $Json.omitEmpty;   # of its index.yaml: 1, the default, or 2
 }
 struct BackupPost { name @0 :Text; }
 
@@ -45,4 +46,5 @@ struct VolumeBackupsPost {
   volumeOnly           @2 :Bool;
   optimizedStorage     @3 :Bool;
   compressionAlgorithm @4 :Text;               # as of an instance's
+  version              @5 :UInt32 $Json.omitEmpty;
 }

@@ -1,9 +1,11 @@
 #include "messages/config_key.hpp"
 
+#include "messages/suggestion.hpp"
 #include "messages/try.hpp"
 
 #include <cctype>
 #include <charconv>
+#include <cmath>
 
 namespace troupe {
 namespace {
@@ -102,11 +104,39 @@ outcome<void> check_key(std::string_view key, const value_form& form) {
   return fail(fault::invalid, "A configuration key must be " + describe(form));
 }
 
+namespace {
+
+// "4G", "4 gb" and "1.5GiB" are no sizes.
+std::string similar_size(const config_key& row, std::string_view value) {
+  std::string text{value.substr(0, 40)};
+  char* rest = nullptr;
+  auto number = std::strtod(text.c_str(), &rest);
+  while (*rest == ' ') ++rest;
+  constexpr std::string_view prefixes = "KMGTP";
+  auto prefix = prefixes.find(static_cast<char>(std::toupper(static_cast<unsigned char>(*rest))));
+  if (row.secret || !(number > 0 && number < 1e9) || prefix == std::string_view::npos) return {};
+  if (number != std::floor(number) && prefix > 0) std::tie(number, prefix) = std::pair{number * 1024, prefix - 1};
+  for (const char* unit : {"iB", "bit"})
+    if (auto size = std::to_string(std::llround(number)) + prefixes[prefix] + unit; is_well_formed(*row.form, size))
+      return "; did you mean " + size + '?';
+  return {};
+}
+
+} // namespace
+
+std::string similar_keys(std::span<const config_key> keys, std::string_view typed) {
+  std::vector<std::string> known;
+  for (const auto& row : keys)
+    if (row.refused.empty() && std::ranges::count(known, row.key) == 0) known.emplace_back(row.key);
+  return suggestion(std::string{typed}, known);
+}
+
 outcome<void> check_value(const config_key& row, std::string_view key, std::string_view value) {
   auto invalid = [key] { return "Invalid value for \"" + printable_key(key) + "\": "; };
   if (!row.choices.empty() && !has_word(row.choices, value))
     return fail(fault::invalid, invalid() + "it must be one of: " + std::string{row.choices});
-  if (!is_well_formed(*row.form, value)) return fail(fault::invalid, invalid() + "it must be " + describe(*row.form));
+  if (!is_well_formed(*row.form, value))
+    return fail(fault::invalid, invalid() + "it must be " + describe(*row.form) + similar_size(row, value));
   auto parsed = row.form->parse ? row.form->parse(value) : outcome<void>{};
   if (parsed) return {};
   return fail(parsed.error().code,
@@ -123,7 +153,8 @@ outcome<void> check_entry(const key_table& table, std::string_view key, std::str
     return check_value({key, *table.user_form, "", ""}, key, value);
   if (matches_key(table.unsupported, key)) return refuse_key(table, key, value, table.why_unsupported);
   auto owner = table.owner.empty() ? "" : " of a " + std::string{table.owner};
-  return fail(fault::invalid, "Unknown configuration key" + owner + ": " + printable_key(key));
+  return fail(fault::invalid,
+              "Unknown configuration key" + owner + ": " + printable_key(key) + similar_keys(table.keys, key));
 }
 
 outcome<void> check_required(std::span<const config_key> keys, const config_map& config) {

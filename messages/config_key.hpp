@@ -86,6 +86,8 @@ const config_key* find_key(std::span<const config_key> keys, std::string_view ke
 /// The value, or the key's default if the value is missing or empty.
 std::string_view value_or_default(std::span<const config_key> keys, const config_map& config, std::string_view key);
 
+/// The end of the error for an unknown key: ": did you mean …?", or nothing.
+std::string similar_keys(std::span<const config_key> keys, std::string_view typed);
 bool is_well_formed(const value_form& form, std::string_view value);
 /// "a whole number from 1 to 300"
 std::string describe(const value_form& form);

@@ -101,6 +101,8 @@ struct InstanceSource {
   project     @17 :Text;
   allowInconsistent @18 :Bool;
   overrideSnapshotProfiles @19 :Bool;
+  conversionOptions @20 :List(Text) $Json.omitEmpty;   # of the type conversion: "format"
+  sourceDiskSize @21 :Int64 $Json.omitEmpty;
 }
 
 struct CreateInstance {
@@ -185,6 +187,10 @@ struct RenameInstance {
   allowInconsistent @7 :Bool;
   target            @8 :InstancePostTarget $Json.nullable;
   stopLate          @9 :Bool $Json.omitEmpty;   # a running container is sent in rounds, and stopped before the last
+  config            @10 :List(Json.KeyValue) $Json.map $Json.omitEmpty;   # these keys and devices replace its own
+  devices           @11 :List(Json.Device) $Json.map $Json.omitEmpty;
+  profiles          @12 :List(Text) $Json.nullable;                       # null: it keeps its profiles
+  overrideSnapshotProfiles @13 :Bool $Json.omitEmpty;
 }
 struct UefiVariables {
   variables @0 :List(Entry) $Json.map;

@@ -16,7 +16,10 @@ struct ProfilePut { config @0 :List(Json.KeyValue) $Json.map; description @1 :Te
 struct ProfilesPost { config @0 :List(Json.KeyValue) $Json.map; description @1 :Text; devices @2 :List(Json.Device) $Json.map; name @3 :Text; }
 
 struct ProjectPut { config @0 :List(Json.KeyValue) $Json.map; description @1 :Text; }
-struct ProjectsPost { config @0 :List(Json.KeyValue) $Json.map; description @1 :Text; name @2 :Text; }
+struct ProjectsPost {
+  config @0 :List(Json.KeyValue) $Json.map; description @1 :Text; name @2 :Text;
+  storage @3 :Text $Json.omitEmpty; network @4 :Text $Json.omitEmpty;   # for the devices of its default profile
+}
 struct ProjectSpec {
   name        @0 :Text;
   description @1 :Text;

@@ -43,6 +43,8 @@ struct Server {
     fipsMode @25 :Bool;   # OpenSSL is restricted to its FIPS provider
     serverId @26 :Text;
     eventLogId @27 :Text;   # the numbers of events count within it
+    instanceTypes @28 :List(Text);
+    backupMetadataVersionRange @29 :List(UInt32);
   }
   struct StorageDriver { name @0 :Text $Json.name("Name"); version @1 :Text $Json.name("Version"); remote @2 :Bool $Json.name("Remote"); }
 }

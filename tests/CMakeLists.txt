@@ -29,7 +29,7 @@ foreach(folder messages persist backends net runtime scheduling actors gateway c
   endif()
 endforeach()
 
-set_source_files_properties(actors/operations/job_test.cpp gateway/openapi_test.cpp gateway/option_pages_test.cpp PROPERTIES COMPILE_DEFINITIONS TROUPE_SOURCE="${CMAKE_SOURCE_DIR}")
+set_source_files_properties(actors/operations/job_test.cpp gateway/openapi_test.cpp gateway/option_pages_test.cpp gateway/rest/peer_inputs_test.cpp PROPERTIES COMPILE_DEFINITIONS TROUPE_SOURCE="${CMAKE_SOURCE_DIR}")
 target_link_libraries(test_messages PRIVATE CapnProto::capnp-rpc) # calls servers
 target_link_libraries(test_net PRIVATE PkgConfig::nftables) # asks the kernel what the product has told it
 # Archives are read and written by the programs, and the tests pack some.

@@ -50,7 +50,8 @@ outcome<std::vector<archive_part>> parts_of(const services& with, storage_driver
     for (size_t i = 0; i < snapshots.size(); ++i) snapshots[i] = with_disk_idmap(snapshots[i], volumes[i].idmap);
     instance = with_disk_idmap(instance, volumes.back().idmap);
   }
-  auto texts = instance.read([&](auto is) { return describe_backup(records, is, snapshots, optimized); });
+  auto texts = instance.read(
+      [&](auto is) { return describe_backup(records, is, snapshots, optimized, act.arg("version") == "2"); });
   if (auto described = volume_named(act.arg("described")); !described.name.empty()) {
     described.maker = act.operation();
     TRY(copy_with_description(driver, std::exchange(volumes.back().id, described), described, texts.description));

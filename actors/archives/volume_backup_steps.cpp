@@ -65,7 +65,7 @@ outcome<step_done> pack_volume(const services& with, const step_act& act, const 
   if (optimized) TRY(read_idmaps(**driver, kind, volumes));
   for (size_t i = 0; i < snapshots.size(); ++i) snapshots[i] = with_volume_idmap(snapshots[i], volumes[i].idmap);
   auto index = with_volume_idmap(*record, volumes.back().idmap).read([&](auto volume) {
-    return describe_volume(records, volume, snapshots, optimized);
+    return describe_volume(records, volume, snapshots, optimized, act.arg("version") == "2");
   });
   auto parts = TRY(optimized ? pack_streams(with, **driver, kind, volumes) : pack_trees(**driver, kind, volumes));
   parts.insert(parts.begin(), text_part("backup/index.yaml", std::move(index))); // first: readers look no further

@@ -48,6 +48,9 @@ nlohmann::json other_changes(schema::InstanceSpec::Reader is, schema::RenameInst
 
 outcome<member_facts> check_move(const snapshot& records, const move_to_member& request,
                                  schema::InstanceSpec::Reader is, schema::RenameInstance::Reader post) {
+  if (has_overrides(post) || post.getOverrideSnapshotProfiles())
+    return fail(fault::unsupported,
+                "A move to another member cannot change config, devices or profiles; do that before or after it");
   if (post.getInstanceOnly() || post.getContainerOnly())
     return fail(fault::unsupported,
                 "An instance cannot move to another member without its snapshots; omit --instance-only");

@@ -10,7 +10,6 @@
 #include "backends/instance/id_maps.hpp"
 #include "backends/instance/lxc/lxc_limits.hpp"
 #include "backends/instance/lxc/raw_lxc.hpp"
-#include "backends/storage/pool_quotas.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
 
@@ -155,8 +154,6 @@ outcome<void> check_expanded(const snapshot& from, const project_facts& in, sche
   auto pool = load<schema::PoolSpec>(from, table::pools, on);
   if (!pool) return fail(fault::invalid, "Storage pool \"" + std::string{on} + "\" does not exist");
   TRY(check_pool_holds(from, on, pool_content::volumes));
-  bool block = type == schema::InstanceType::VIRTUAL_MACHINE;
-  if (!get(*root, "size").empty() && !block) TRY(pool->read(check_quotas));
   if (!get(effective.config, "raw.seccomp").empty())
     for (auto& [key, value] : effective.config)
       if (key.starts_with("security.syscalls.") && !value.empty() && is_true(value) &&

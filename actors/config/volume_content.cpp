@@ -13,7 +13,6 @@ namespace troupe {
 namespace {
 
 constexpr std::string_view contents[] = {"filesystem", "block", "iso"};
-constexpr const char* disk_size = "10GiB"; // as LXD's, and as a virtual machine's own disk
 
 } // namespace
 
@@ -25,7 +24,7 @@ outcome<std::string> content_named(std::string_view word) {
 
 outcome<void> settle_size(std::string_view content, std::string_view before, config_map& config) {
   if (!is_disk(content)) return {};
-  auto size = config.try_emplace("size", before.empty() ? disk_size : before).first->second;
+  auto size = config.try_emplace("size", before.empty() ? usual_disk_size : before).first->second;
   if (content == "iso" && !before.empty() && size != before)
     return fail(fault::invalid, "The size of an ISO volume cannot be changed");
   if (parse_size(size).value_or(0) == 0) return fail(fault::invalid, "A block volume needs a \"size\" above 0");

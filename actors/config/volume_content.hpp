@@ -27,4 +27,7 @@ outcome<void> check_seen_volumes(const principal& who, std::string_view project,
 outcome<void> check_volume_of(const snapshot& from, const project_facts& in, schema::InstanceType type,
                               const std::string& name, const config_map& device);
 
+/// Of a block volume without the key `size`, as in LXD.
+inline constexpr const char* usual_disk_size = "10GiB";
+
 } // namespace troupe

@@ -272,8 +272,6 @@ public:
     if (managed && (it.has("nictype") || it.has("parent")))
       return it.bad("\"network\" excludes \"nictype\" and \"parent\"");
     if (!managed && it.get("nictype") == "bridged" && !it.has("parent")) return it.bad("\"parent\" must name a bridge");
-    if (it.get("nictype") == "routed" && !it.has("ipv4.address") && !it.has("ipv6.address"))
-      return it.bad("a routed NIC needs \"ipv4.address\" or \"ipv6.address\"");
     for (auto option : {"limits.ingress", "limits.max"})
       if (auto rate = parse_bits(it.get(option)); rate && *rate > ingress_max)
         return it.bad("\"" + std::string{option} + "\" can be " + std::to_string(ingress_max / 1'000'000'000) +

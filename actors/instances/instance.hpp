@@ -216,4 +216,9 @@ void on_halt_timeout(const instance_ptr& me, const halt_timeout& late);
 /// Whoever waits for the halt is told why there is none. It may go down all the same; then the host reports it.
 void give_up_halting(const instance_ptr& me, const error& why);
 
+/// Whether a move also changes the instance's config, devices or profiles.
+inline bool has_overrides(schema::RenameInstance::Reader post) {
+  return post.hasProfiles() || post.getConfig().size() > 0 || post.getDevices().size() > 0;
+}
+
 } // namespace troupe

@@ -3,6 +3,7 @@
 #include "actors/config/compression_choice.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/instances/instance_saved_state.hpp"
+#include "actors/operations/operation_record.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/location.hpp"
@@ -88,6 +89,8 @@ outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelo
         plan->before.push_back({"volume.create", {{"pool", pool}, {"volume", described}, {"deferred", "true"}}});
         plan->after.push_back({"volume.destroy", {{"pool", pool}, {"volume", described}}});
       }
+      auto version = TRY(index_version(post.getVersion()));
+      set_entity_url(*plan, url_of_in("instances", me.project, me.name), "/backups/" + name);
       bool alone = post.getInstanceOnly() || post.getContainerOnly();
       plan->before.push_back(step_of(me, "backup.pack",
                                      {{"pool", pool},
@@ -96,6 +99,7 @@ outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelo
                                       {"backup", name},
                                       {"file", make_uuid_v4()},
                                       {"compression", *chosen},
+                                      {"version", version},
                                       {"expires_at", std::to_string(post.getExpiresAt())},
                                       {"instance_only", alone ? "true" : "false"},
                                       {"optimized", post.getOptimizedStorage() ? "true" : "false"}}));

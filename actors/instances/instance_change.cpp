@@ -15,6 +15,7 @@
 #include "actors/records/members.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/volume_records.hpp"
 #include "backends/instance/lxc/lxc_config.hpp"
 #include "backends/instance/qemu/guest_hardware.hpp"
 #include "messages/architecture_table.hpp"
@@ -28,6 +29,18 @@
 
 namespace troupe {
 namespace {
+
+// A snapshot is restored with them. The instance starts when they are removed, or their volumes are back.
+std::vector<std::string> disks_without_volume(const snapshot& records, const instance_draft& wanted,
+                                              const device_map& among) {
+  auto home = home_of(records, wanted.project, feature::volumes);
+  std::vector<std::string> out;
+  for (const auto& [name, disk] : wanted.devices)
+    if (is_custom_disk(disk) && among.contains(name) && among.at(name) == disk &&
+        !find_volume(records, {home, std::string{get(disk, "pool")}, std::string{get(disk, "source")}}))
+      out.push_back(name);
+  return out;
+}
 
 // What the client sent over what there is: a PUT replaces, a PATCH merges what was given.
 struct spec_change {
@@ -60,6 +73,7 @@ spec_change read_change(const instance_data& me, schema::InstanceSpec::Reader is
   if (put.hasGiven()) {
     config.insert(own.begin(), own.end());
     devices.merge(to_map(is.getDevices()));
+    std::erase_if(devices, [](auto& one) { return one.second.empty(); }); // null removes it
   }
   // The server keeps its own state: what a client sends back of it, or makes up, is not taken, except a MAC it chooses.
   std::erase_if(config, [](auto& entry) { return entry.second.empty() || is_servers_own(entry.first); });
@@ -203,6 +217,9 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
       if (me.is_machine() && !restores && down && !is.getStateful() && !qemu::is_windows(expand(records, is).config))
         add_windows_preset(expand(records, me.project, to.wanted.profiles, to.wanted.config, to.wanted.devices),
                            to.wanted.config, to.wanted.devices);
+      if (is_down(me))
+        to.wanted.arriving_disks =
+            disks_without_volume(records, to.wanted, restores ? to.wanted.devices : to_map(is.getDevices()));
       auto it = admit(records, request.head->who, std::move(to.wanted));
       if (!it) return tl::unexpected{it.error()};
       auto& before = *it->before;

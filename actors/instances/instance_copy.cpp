@@ -54,7 +54,9 @@ void read_settings(original& into, Reader from) {
   into.profiles = to_vector(from.getProfiles());
   into.config = to_map(from.getConfig());
   into.disk_idmap = get(into.config, disk_idmap_key);
-  std::erase_if(into.config, [](auto& entry) { return entry.first.starts_with("volatile."); });
+  std::erase_if(into.config, [](auto& entry) {
+    return entry.first.starts_with("volatile.") && entry.first != qemu::machine_type_key;
+  });
   into.devices = to_map(from.getDevices());
   into.notes = read_notes(from.getVolumeNotes());
 }

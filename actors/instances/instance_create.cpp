@@ -11,6 +11,7 @@
 #include "actors/instances/instances.hpp"
 #include "actors/instances/migrating_disks.hpp"
 #include "actors/instances/recorded_idmap.hpp"
+#include "actors/operations/operation_record.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/location.hpp"
@@ -40,6 +41,7 @@ struct beginning {
   bool live = false, stateful = false;        // running, or with the state that it was stopped in
   std::string uuid;                           // of an instance that moves here from another server
   bool moves = false;                         // the client will delete it there
+  config_map conversion;                      // arguments of the step, if the client uploads a disk or files
 };
 
 // `live` is set by the stock client whenever the source runs; a copy on one server never takes processes along.
@@ -48,10 +50,21 @@ outcome<void> check_copy(schema::InstanceSource::Reader source) {
   return {};
 }
 
+outcome<void> check_conversion(schema::InstanceSource::Reader source) {
+  if (source.getMode() != "push") return fail(fault::invalid, "The mode of a conversion must be push");
+  for (auto option : source.getConversionOptions())
+    if (option != "format")
+      return fail(
+          fault::unsupported,
+          "The only conversion option is format; a guest without virtio drivers runs with image.vm_devices=emulated");
+  return {};
+}
+
 outcome<void> check_source(schema::CreateInstance::Reader post) {
   auto type = view(post.getSource().getType());
   if (type == "image" || type == "none") return {};
   if (type == "copy") return check_copy(post.getSource());
+  if (type == "conversion") return check_conversion(post.getSource());
   if (type == "migration") return check_migration(post.getSource(), post.getType());
   return fail(fault::invalid,
               type.empty() ? "The source type is missing" : "Unknown source type: " + std::string{type});
@@ -127,6 +140,8 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
     auto image = choose_image(records, head.project, source, wanted.type, emulated());
     if (!image) return tl::unexpected{image.error()};
     out.image = std::move(*image);
+    if (get(out.image.properties, "image.type") == "oci")
+      return fail(fault::unsupported, "The image is of an OCI application container, which Troupe cannot run");
     out.base_image = out.image.fingerprint;
   }
   if (!post.hasProfiles() && type == "image") wanted.profiles = out.image.profiles;
@@ -151,6 +166,9 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
     out.uuid = sent_uuid(post);
     out.moves = !out.uuid.empty() && !source.getRefresh(); // a refresh keeps the UUID, and the source
   }
+  if (type == "conversion")
+    out.conversion = {{"conversion", source.getConversionOptions().size() > 0 ? "format" : "raw"},
+                      {"upload_size", std::to_string(source.getSourceDiskSize())}};
   auto architecture = choose_architecture(records, head.project, post, wanted.type, out.image, emulated());
   if (!architecture) return tl::unexpected{architecture.error()};
   out.architecture = std::move(*architecture);
@@ -222,8 +240,10 @@ saga_step volume_step(const admitted_instance& it, const beginning& from, const 
   auto volume = volume_word(it.type, instance_key(whom.project, whom.name));
   auto pool = it.root("pool"), size = it.root("size");
   if (from.from) return copy_step(pool, volume, from.from->pool, from.from->volume, size);
-  if (!from.comes) return make_volume_step(it.type, pool, volume, from.image.fingerprint, size);
+  if (!from.comes && from.conversion.empty())
+    return make_volume_step(it.type, pool, volume, from.image.fingerprint, size);
   auto step = receive_step(whom, pool, volume, size, from.with_snapshots);
+  step.args.insert(from.conversion.begin(), from.conversion.end());
   if (from.moves) step.args.emplace("moves", "true");
   if (overrides) step.args.emplace("profiles", dump_json(nlohmann::json(it.wanted().profiles)));
   return step;
@@ -251,9 +271,12 @@ outcome<std::shared_ptr<saga>> make_saga(const envelope<schema::CreateInstance>&
   plan->head = request.head;
   plan->entity = "instance/" + record;
   plan->resources = resources_of(it.type, whom.project, whom.name);
-  plan->may_cancel = !from.image.fingerprint.empty() || from.comes;
+  bool is_received = from.comes || !from.conversion.empty();
+  // In a transfer, clients take each key of the metadata for a websocket.
+  if (!is_received) set_entity_url(*plan, url_of_in("instances", whom.project, whom.name));
+  plan->may_cancel = !from.image.fingerprint.empty() || is_received;
   if (from.image.fetch) plan->before.push_back(*from.image.fetch);
-  if (from.comes) plan->after.push_back(settle_step(whom, pool, from.live));
+  if (is_received) plan->after.push_back(settle_step(whom, pool, from.live));
   if (from.comes) plan->input = std::make_shared<const spec_record>(spec); // the sender adds its volume's notes
   auto options = TRY(initial_options(it.records, *root_disk(it.effective.devices)));
   if (from.from) options.merge(driver_options(from.from->notes.config));

@@ -1,4 +1,5 @@
 #include "actors/config/instance_nics.hpp"
+#include "actors/config/volatile_keys.hpp"
 #include "actors/instances/instance_backup.hpp"
 #include "actors/instances/instance_copy.hpp"
 #include "actors/instances/instance_snapshot.hpp"
@@ -30,6 +31,7 @@ struct planned_move {
   const instance_data& me;
   destination from, to;
   bool leave_snapshots = false;
+  schema::RenameInstance::Reader post = {};
 
   std::string source() const { return volume_word(me.type, from.key()); }
   std::string target() const { return volume_word(me.type, to.key()); }
@@ -42,8 +44,10 @@ planned_move read_move(const instance_data& me, const spec_record& spec, schema:
   destination from{me.project, me.name, spec.read([](auto is) { return text(is.getPool()); })}, to = from;
   if (post.getProject().size()) to.project = text(post.getProject());
   if (post.getName().size()) to.name = text(post.getName());
+  auto devices = to_map(post.getDevices());
+  if (const auto* root = root_disk(devices)) to.pool = get(*root, "pool", to.pool);
   if (post.getPool().size()) to.pool = text(post.getPool());
-  return {me, from, to, post.getInstanceOnly() || post.getContainerOnly()};
+  return {me, from, to, post.getInstanceOnly() || post.getContainerOnly(), post};
 }
 
 outcome<void> check_member_allowed(const snapshot& records, const std::string& project, member_id on) {
@@ -68,6 +72,24 @@ outcome<void> check_destination(const snapshot& records, const planned_move& m, 
   return {};
 }
 
+void apply_overrides(instance_draft& draft, schema::RenameInstance::Reader post) {
+  if (post.hasProfiles()) draft.profiles = to_vector(post.getProfiles());
+  for (const auto& [name, device] : to_map(post.getDevices())) draft.devices[name] = device;
+  for (const auto& [key, value] : to_map(post.getConfig())) {
+    if (is_servers_own(key)) continue;
+    draft.config.erase(key);
+    if (!value.empty()) draft.config[key] = value;
+  }
+}
+
+// Another range of IDs is chosen only by an update.
+outcome<void> check_same_ids(const admitted_instance& it) {
+  for (std::string key : {"security.idmap.isolated", "security.idmap.base", "security.idmap.size"})
+    if (get(it.before->config, key, "false") != get(it.effective.config, key, "false"))
+      return fail(fault::unsupported, "A move cannot change " + key + "; change that before or after it");
+  return {};
+}
+
 // As it is, with its root disk in the other pool.
 instance_draft draft_of(const snapshot& records, const planned_move& m, const spec_record& spec) {
   return spec.read([&](schema::InstanceSpec::Reader is) {
@@ -78,8 +100,12 @@ instance_draft draft_of(const snapshot& records, const planned_move& m, const sp
                        to_map(is.getConfig()),
                        to_map(is.getDevices()),
                        m.from.id()};
-    if (m.changes_pool() || m.changes_project()) {
+    apply_overrides(out, m.post);
+    if (m.changes_pool() || m.changes_project() || has_overrides(m.post)) {
       auto effective = expand(records, m.to.project, out.profiles, {}, out.devices).devices;
+      for (const auto& former : expand(records, is).devices) // its new profiles may have no root disk
+        if (is_root(former.second) && root_disk(effective) == nullptr)
+          effective.insert(*out.devices.insert(former).first);
       out.devices = with_root_in(effective, std::move(out.devices), m.to.pool);
     }
     if (!m.changes_project()) return out;
@@ -106,10 +132,20 @@ void move_root(saga& plan, const planned_move& m, const std::string& size, const
   plan.after.push_back({"volume.destroy", {{"pool", m.from.pool}, {"volume", m.source()}}});
 }
 
+void resize_root(saga& plan, const planned_move& m, const admitted_instance& it) {
+  const auto* former = root_disk(it.before->devices);
+  if (std::string was{former != nullptr ? get(*former, "size") : ""}; was != it.root("size"))
+    plan.before.insert(
+        plan.before.begin(),
+        {"volume.limit", {{"pool", m.from.pool}, {"volume", m.source()}, {"size", it.root("size")}, {"was", was}}});
+}
+
 void move_snapshots(saga& plan, const planned_move& m, const admitted_instance& it) {
   if (m.leave_snapshots) return forget_snapshots(plan, it.records, m.me);
   for (auto& taken : snapshots_of(it.records, m.from.project, m.from.name)) {
     auto name = taken.read([](auto s) { return text(s.getName()); });
+    if (m.post.getOverrideSnapshotProfiles())
+      taken = changed(taken, [&](auto s) { fill(s.initProfiles(count(it.wanted().profiles)), it.wanted().profiles); });
     auto record = taken;
     if (m.changes_pool()) {
       auto copy = copy_snapshot(it.records, it.project, m.to.pool, taken);
@@ -182,8 +218,9 @@ outcome<void> check_rename(const instance_data& me, const envelope<schema::Renam
   auto records = me.with.db.read();
   auto spec = me.spec();
   if (!spec) return fail(fault::not_found, "Instance not found");
-  auto m = request.body.read([&](auto post) { return read_move(me, *spec, post); });
-  return admit_move(records, m, *spec, request.head->who, member).map([](auto&&) {});
+  return request.body.read([&](auto post) {
+    return admit_move(records, read_move(me, *spec, post), *spec, request.head->who, member).map([](auto&&) {});
+  });
 }
 
 outcome<std::shared_ptr<saga>> plan_rename(const instance_data& me, const envelope<schema::RenameInstance>& request) {
@@ -197,13 +234,14 @@ outcome<std::shared_ptr<saga>> plan_rename(const instance_data& me, const envelo
     auto m = read_move(me, *spec, post);
     auto& head = *request.head;
     bool moves = m.changes_pool() || m.changes_project();
-    bool live = me.is_machine() && post.getLive() && m.changes_pool() && !m.changes_key() &&
+    bool live = me.is_machine() && post.getLive() && m.changes_pool() && !m.changes_key() && !has_overrides(post) &&
                 (me.now == instance_state::RUNNING || me.now == instance_state::FROZEN);
     if (!is_down(me) && !live)
       return fail(fault::wrong_state, moves ? "A running instance cannot be moved; stop it first"
                                             : "Renaming of running instance not allowed");
     auto it = admit_move(records, m, *spec, head.who, own_member(records));
     if (!it) return tl::unexpected{it.error()};
+    if (has_overrides(post)) TRY(check_same_ids(*it));
     auto plan = moves ? instance_saga(me, request.head, "instance.move", "Moving instance")
                       : instance_saga(me, request.head, "instance.rename", "Renaming instance");
     plan->resources = resources_of(me.type, m.to.project, m.to.name);
@@ -212,6 +250,7 @@ outcome<std::shared_ptr<saga>> plan_rename(const instance_data& me, const envelo
     auto notes = notes_of(*spec);
     auto options = m.changes_pool() ? TRY(adopt_options(records, m.to.pool, notes.config)) : config_map{};
     move_root(*plan, m, it->root("size"), options);
+    if (!m.changes_pool() && has_overrides(post)) resize_root(*plan, m, *it);
     if (live) plan->before.back().args.emplace("empty_disk", "true");
     move_records(*plan, m, *it, with_notes(*spec, notes));
     move_snapshots(*plan, m, *it);

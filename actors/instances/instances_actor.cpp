@@ -24,6 +24,7 @@
 #include "actors/records/members.hpp"
 #include "actors/records/names.hpp"
 #include "backends/instance/machine_states.hpp"
+#include "messages/api_errors.hpp"
 #include "runtime/base/uuid.hpp"
 #include "runtime/host_events.hpp"
 
@@ -134,8 +135,7 @@ outcome<void> grant(const instances_ptr& all, const std::string& project, const 
 outcome<void> grant(const instances_ptr& all, const claim_use& wanted) {
   auto instance = text(wanted->getInstance()), by = text(wanted->getBy());
   bool moves = instance != by;
-  if (moves && all->reserved.count(instance))
-    return fail(fault::already_exists, "This instance is already being created");
+  if (moves && all->reserved.count(instance)) return fail(fault::already_exists, being_created_error);
   auto [project, name] = split_key(instance);
   auto granted = grant(all, project, name, wanted.most());
   if (!granted || !moves) return granted;
@@ -166,8 +166,7 @@ std::optional<to_instance> refreshed_by(const instances_ptr& all, const envelope
 void create(const instances_ptr& all, outcome<std::shared_ptr<saga>> plan, const sure_promise& promise) {
   if (!plan) return promise.deliver(plan.error());
   auto key = (*plan)->entity.substr((*plan)->entity.find('/') + 1);
-  if (all->reserved.count(key))
-    return promise.deliver(error{fault::already_exists, "This instance is already being created"});
+  if (all->reserved.count(key)) return promise.deliver(error{fault::already_exists, being_created_error});
   if (auto& claim = (*plan)->claim) {
     auto [project, name] = split_key(key);
     if (auto granted = grant(all, project, name, *claim); !granted) return promise.deliver(granted.error());

@@ -334,4 +334,9 @@ std::string first_id_of(int64_t ns) {
   return id;
 }
 
+void set_entity_url(saga& plan, std::string url, const std::string& below) {
+  url.insert(std::min(url.find('?'), url.size()), below);
+  plan.metadata = dump_json(nlohmann::json{{"entity_url", shown_url(url)}});
+}
+
 } // namespace troupe

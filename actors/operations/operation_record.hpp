@@ -72,4 +72,7 @@ std::vector<operation_record> advancing_operations(const snapshot& records);
 /// The smallest id of that moment: ids are UUIDv7, whose first 48 bits are milliseconds.
 std::string first_id_of(int64_t ns);
 
+/// Names what the operation creates, since the server may have chosen its name. `below` goes before the query of `url`.
+void set_entity_url(saga& plan, std::string url, const std::string& below = {});
+
 } // namespace troupe

@@ -101,6 +101,7 @@ constexpr step_kind rows[] = {
 // The kinds of sagas besides those of the resource kinds.
 constexpr std::string_view sagas[] = {
     "apply.document",
+    "apply.force",
     "apply.release",
     "apply.revert",
     "auth.identity",

@@ -10,6 +10,7 @@
 #include "actors/records/names.hpp"
 #include "actors/records/placement_groups.hpp"
 #include "messages/may_read.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 
@@ -130,6 +131,7 @@ outcome<project_use> judge(const resolved_instance& it) {
   if (auto good = check_with_arriving_disks(it); !good) return tl::unexpected{good.error()};
   auto use = judge(it.project, it.type, it.effective);
   if (!use || it.is_snapshot) return use;
+  if (it.type == schema::InstanceType::CONTAINER) TRY(check_sizes_enforced(it.records, it.project, it.root("pool")));
   if (auto group = placement_group_key(it.project.name, it.effective.config);
       !group.empty() && !find_placement_group(it.records, group))
     return fail(fault::invalid, "Placement group \"" + group.substr(group.find('/') + 1) + "\" does not exist");

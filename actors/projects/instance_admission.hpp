@@ -18,7 +18,7 @@ struct instance_draft {
   std::string replaces = {};                    // PROJECT/NAME of the record whose place it takes
   bool snapshots = false, backups = false;      // whether it brings some into the project
   bool carried_over = false;                    // its settings come from a copy, migration, backup or snapshot
-  std::vector<std::string> arriving_disks = {}; // devices whose custom volumes are received with it
+  std::vector<std::string> arriving_disks = {}; // devices whose custom volumes do not exist yet
 };
 
 /// A draft with all that one snapshot of the database knows of it, looked up once. Judges and planners read this

@@ -5,6 +5,7 @@
 #include "actors/records/names.hpp"
 #include "backends/instance/id_maps.hpp"
 #include "backends/storage/ceph/ceph_disks.hpp"
+#include "messages/api_errors.hpp"
 #include "net/cidr.hpp"
 #include "runtime/base/text.hpp"
 
@@ -50,7 +51,8 @@ outcome<void> judge_privilege(const judged& what, bool is_profile) {
   auto most = what.rule(privilege_rule);
   if (most == "allow") return {};
   if (is_true(get(what.effective.config, "security.privileged")))
-    return refuse(what, "A privileged container", privilege_rule);
+    return fail(fault::forbidden, refuse(what, "A privileged container", privilege_rule).value().message + ". " +
+                                      privileged_error + " there");
   if (most == "isolated" && !is_true(get(what.effective.config, "security.idmap.isolated", is_profile ? "true" : "")))
     return refuse(what, "A container without \"security.idmap.isolated\"", privilege_rule);
   return {};

@@ -1,4 +1,5 @@
 #include "actors/config/project_keys.hpp"
+#include "actors/config/volume_content.hpp"
 #include "actors/projects/network_limit.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/projects/project_limits.hpp"
@@ -25,13 +26,14 @@ outcome<void> validate_project_name(const resource_change& change) {
   return {};
 }
 
-void add_default_profile(saga& plan, const std::string& project) {
+void add_default_profile(saga& plan, const std::string& project, const device_map& devices) {
   auto key = in_project(project, "default");
   plan.commit.conditions.push_back(absent(table::profiles, key));
   plan.commit.writes.push_back(
       put(table::profiles, key, message<schema::ProfileSpec>::make([&](schema::ProfileSpec::Builder p) {
             p.setName("default");
             p.setProject(project);
+            if (!devices.empty()) fill(p.initDevices(count(devices)), devices);
             p.setDescription("Default LXD profile for project " + project);
           })));
 }
@@ -97,6 +99,7 @@ outcome<void> check_features(const snapshot& records, const std::string& name, c
 outcome<void> check_contents(const snapshot& records, const project_facts& as_if) {
   outcome<void> good;
   project_use sum;
+  std::set<std::string> pools; // of its file systems
   auto add = [&](const outcome<project_use>& use, const std::string& whose) {
     if (use)
       sum += *use;
@@ -108,6 +111,7 @@ outcome<void> check_contents(const snapshot& records, const project_facts& as_if
   auto prefix = as_if.name + '/';
   records.scan(table::instances, prefix, [&](std::string_view, std::string_view bytes) {
     return message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
+      if (spec.getType() == schema::InstanceType::CONTAINER) pools.emplace(view(spec.getPool()));
       return add(judge(as_if, spec.getType(), expand(spec)), "Instance \"" + text(spec.getName()) + "\": ");
     });
   });
@@ -115,8 +119,11 @@ outcome<void> check_contents(const snapshot& records, const project_facts& as_if
   records.scan(table::custom_volumes, prefix, [&](std::string_view, std::string_view bytes) {
     auto volume = volume_record::from_bytes(bytes);
     auto config = volume.read([](auto v) { return to_map(v.getConfig()); });
+    if (!is_disk(content_of(volume))) pools.insert(place_of(volume).pool);
     return add(use_of_volume(as_if, place_of(volume).pool, config), "");
   });
+  for (const auto& pool : pools)
+    if (good) good = check_sizes_enforced(records, as_if, pool);
   return good ? check_limits(as_if, sum) : good;
 }
 
@@ -170,6 +177,21 @@ outcome<void> vacate_name(resource_change& change) {
   return {};
 }
 
+outcome<device_map> first_devices(const resource_change& change, const config_map& config) {
+  auto post = change.body.as<schema::ProjectsPost>();
+  auto pool = text(post.getStorage()), network = text(post.getNetwork());
+  device_map out;
+  if (!pool.empty()) out["root"] = {{"type", "disk"}, {"path", "/"}, {"pool", pool}};
+  if (!network.empty()) out["eth0"] = {{"type", "nic"}, {"name", "eth0"}, {"network", network}};
+  if (!out.empty() && !has_profiles(config))
+    return fail(fault::invalid, "A project without features.profiles has no default profile for a pool or network");
+  if (!pool.empty() && !change.records.get(table::pools, pool)) return fail(fault::not_found, "Storage pool not found");
+  if (!network.empty() && (is_true(get(config, "features.networks")) ||
+                           !change.records.get(table::networks, in_project("default", network))))
+    return fail(fault::not_found, "Network not found");
+  return out;
+}
+
 outcome<void> apply_project(resource_change& change) {
   auto head = std::make_shared<header>(*change.plan.head);
   head->project = "default"; // where clients look for its operations and events
@@ -179,7 +201,8 @@ outcome<void> apply_project(resource_change& change) {
   if (change.creates() || change.is(change_verb::RENAME)) TRY(check_left(change.records, change.new_name(), after));
   if (!change.creates() && !change.updates()) return vacate_name(change);
   if (change.updates()) admit_update(change, before, after);
-  if (has_profiles(after) && !has_profiles(before)) add_default_profile(change.plan, change.name());
+  auto devices = change.creates() ? TRY(first_devices(change, after)) : device_map{};
+  if (has_profiles(after) && !has_profiles(before)) add_default_profile(change.plan, change.name(), devices);
   if (!has_profiles(after) && has_profiles(before))
     change.plan.commit.writes.push_back(erase(table::profiles, in_project(change.name(), "default")));
   return {};

@@ -3,6 +3,7 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/project_sums.hpp"
+#include "backends/storage/pool_quotas.hpp"
 #include "runtime/base/size.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -200,6 +201,13 @@ batch changed_rules(const snapshot& judged_on, std::string_view home) {
     marks.conditions.push_back(unchanged(judged_on, table::counters, entries_key(project)));
   marks.writes.push_back({table::counters, rules_key(home), make_uuid_v4()});
   return marks;
+}
+
+bool limits_disks(const project_facts& in, std::string_view pool) { return !check_sized(in, pool, "", ""); }
+
+outcome<void> check_sizes_enforced(const snapshot& records, const project_facts& in, std::string_view pool) {
+  auto record = limits_disks(in, pool) ? load<schema::PoolSpec>(records, table::pools, pool) : std::nullopt;
+  return record ? record->read(check_quotas) : outcome<void>{};
 }
 
 } // namespace troupe

@@ -60,4 +60,9 @@ outcome<batch> admit_use(const snapshot& now, const project_facts& in, std::stri
 /// The projects that use the profiles of `home`.
 std::vector<std::string> projects_with_profiles_of(const snapshot& from, std::string_view home);
 
+/// Whether a limit of the project counts the volumes in that pool.
+bool limits_disks(const project_facts& in, std::string_view pool);
+/// Refuses a pool that cannot limit the size of a file system volume, if a limit of the project relies on that.
+outcome<void> check_sizes_enforced(const snapshot& records, const project_facts& in, std::string_view pool);
+
 } // namespace troupe

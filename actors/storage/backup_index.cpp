@@ -28,7 +28,8 @@ constexpr const char* flags[] = {"ephemeral", "stateful"};
 constexpr const char* trees[] = {"profiles", "config", "devices"};
 
 // The first two mark a VM of LXD or Incus.
-constexpr std::string_view read_volatile_keys = "volatile.vsock_id volatile.vm.* volatile.uuid volatile.machine.type";
+constexpr std::string_view read_volatile_keys =
+    "volatile.vsock_id volatile.vm.* volatile.uuid volatile.machine_type.id";
 
 // What LXD called them until 4.4, and what Incus calls them.
 struct renamed_key {
@@ -75,6 +76,16 @@ json in_version_1(json config, bool is_custom) {
     config["volume_snapshots"] = part(volume, "snapshots");
     config["volume"] = volume;
   }
+  return config;
+}
+
+json in_version_2(json config, const json& pool) {
+  json volume = config["volume"];
+  volume["pool"] = part(pool, "name");
+  if (config.contains("volume_snapshots")) volume["snapshots"] = config["volume_snapshots"];
+  if (config.contains("container")) config["instance"] = part(config, "container");
+  for (const char* former : {"container", "pool", "volume", "volume_snapshots"}) config.erase(former);
+  config.update({{"version", 2}, {"pools", json::array({pool})}, {"volumes", json::array({volume})}});
   return config;
 }
 
@@ -297,7 +308,8 @@ outcome<void> check_same(const backup_description& index, const backup_descripti
 }
 
 backup_texts describe_backup(const snapshot& records, schema::InstanceSpec::Reader instance,
-                             const std::vector<message<schema::SnapshotSpec>>& snapshots, bool optimized) {
+                             const std::vector<message<schema::SnapshotSpec>>& snapshots, bool optimized,
+                             bool is_version_2) {
   auto name = text(instance.getName()), project = text(instance.getProject());
   auto pool = pool_json(records, view(instance.getPool()));
   auto type = std::string{word_of(instance.getType())};
@@ -320,6 +332,7 @@ backup_texts describe_backup(const snapshot& records, schema::InstanceSpec::Read
       config["volume_snapshots"].push_back(volume);
       config["snapshots"].push_back(std::move(one));
     });
+  if (is_version_2) config = in_version_2(config, pool);
   json index{{"name", name},
              {"backend", pool.value("driver", "")},
              {"pool", pool["name"]},
@@ -389,7 +402,8 @@ outcome<void> check_optimized_import(const snapshot& records, const principal& w
 }
 
 std::string describe_volume(const snapshot& records, schema::VolumeSpec::Reader volume,
-                            const std::vector<message<schema::VolumeSnapshotSpec>>& snapshots, bool optimized) {
+                            const std::vector<message<schema::VolumeSnapshotSpec>>& snapshots, bool optimized,
+                            bool is_version_2) {
   auto fields = [](auto spec) {
     std::string text = "{";
     write_json_fields(text, spec);
@@ -405,7 +419,13 @@ std::string describe_volume(const snapshot& records, schema::VolumeSpec::Reader 
   index["config"]["volume"] = fields(volume);
   for (auto& each : snapshots) index["config"]["volume_snapshots"].push_back(each.read(fields));
   if (!snapshots.empty()) index["snapshots"] = names_of(snapshots);
+  if (is_version_2) index["config"] = in_version_2(index["config"], pool);
   return yaml_of_json(index);
+}
+
+outcome<std::string> index_version(uint32_t requested) {
+  if (requested > 2) return fail(fault::unsupported, "The version of a backup must be 1 or 2");
+  return std::to_string(std::max(requested, 1U));
 }
 
 } // namespace troupe

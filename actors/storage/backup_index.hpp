@@ -52,7 +52,8 @@ struct backup_texts {
   std::string index, description;
 };
 backup_texts describe_backup(const snapshot& records, schema::InstanceSpec::Reader instance,
-                             const std::vector<message<schema::SnapshotSpec>>& snapshots, bool optimized);
+                             const std::vector<message<schema::SnapshotSpec>>& snapshots, bool optimized,
+                             bool is_version_2 = false);
 
 /// `unsupported` if the backup is optimized and the pool has no streams.
 outcome<void> check_optimized_export(const snapshot& records, std::string_view pool, bool optimized);
@@ -74,6 +75,10 @@ outcome<volume_index> parse_volume_index(std::string_view yaml);
 /// {"volume": …, "volume_snapshots": […]}
 outcome<volume_index> volume_described(const nlohmann::json& config);
 std::string describe_volume(const snapshot& records, schema::VolumeSpec::Reader volume,
-                            const std::vector<message<schema::VolumeSnapshotSpec>>& snapshots, bool optimized);
+                            const std::vector<message<schema::VolumeSnapshotSpec>>& snapshots, bool optimized,
+                            bool is_version_2 = false);
+
+/// The argument "version" of a step that packs a backup.
+outcome<std::string> index_version(uint32_t requested);
 
 } // namespace troupe

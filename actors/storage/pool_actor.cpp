@@ -1,6 +1,7 @@
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/readiness.hpp"
+#include "actors/messaging/warnings.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/members.hpp"
 #include "actors/storage/bucket_steps.hpp"
@@ -35,16 +36,27 @@ void end_step(const pool_ptr& me, const step_promise& promise, const saga_step& 
   checkpoint_later(me);
 }
 
+// A failed step is repeated before each later change of the pool. This one then gives way, and its warning stays.
+outcome<void> growth_result(pool_data& me, const std::string& operation, const outcome<void>& done) {
+  constexpr warning_kind not_grown{"Storage pool is smaller than its size", schema::Warning::Severity::MODERATE};
+  auto url = "/1.0/storage-pools/" + me.name;
+  done ? resolve_warning(me.with, not_grown, "", url)
+       : raise_warning(me.with, not_grown, "", url, done.error().message);
+  return done || std::exchange(me.failed_growth, operation) != operation ? done : outcome<void>{};
+}
+
 template <class Work>
 void run_step(const pool_ptr& me, const step_act& act, const step_promise& promise, Work work) {
   on_pool_thread(
       me,
-      [driver = me->driver, &db = me->with.db, pool = me->name, act, work] {
-        return work(volume_work{db, pool, *driver, act.operation()}, act.step());
+      [driver = me->driver, &with = me->with, pool = me->name, act, work] {
+        warn_if_size_is_ignored(with, *driver, act.step());
+        return work(volume_work{with.db, pool, *driver, act.operation()}, act.step());
       },
       [me, promise, act](const outcome<void>& done) {
         me->copies.erase(act.operation());
-        end_step(me, promise, act.step(), done);
+        end_step(me, promise, act.step(),
+                 act.step().kind == "pool.grow" ? growth_result(*me, act.operation(), done) : done);
       });
 }
 

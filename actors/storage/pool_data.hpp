@@ -26,6 +26,7 @@ struct pool_data {
   driver_ptr driver;
   std::map<std::string, image_load> loading = {};                   // by image
   std::map<std::string, std::shared_ptr<cancel_token>> copies = {}; // by operation
+  std::string failed_growth;                                        // the operation
   bool emptying = false, empty_again = false;
   bool has_stuck_trash = false, is_checkpoint_due = false;
 

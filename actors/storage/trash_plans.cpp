@@ -207,7 +207,7 @@ outcome<void> undelete_volume(saga& plan, const snapshot& records, const volume_
   if (entry.getSnapshots().size() > 0) TRY(check_snapshots_allowed(find_project(records, where.project)));
   plan.commit.writes = restored_records(entry, where.project, where.name);
   auto record = volume_record::from_bytes(*plan.commit.writes.front().value);
-  TRY(claim_volume(plan, records, where, config_in(record)));
+  TRY(claim_volume(plan, records, where, content_of(record), config_in(record)));
   auto former = text(entry.getVolumes()[0]);
   plan.before = {{"volume.check", {{"pool", where.pool}, {"volume", former}}},
                  {"volume.rename", {{"pool", where.pool}, {"from", former}, {"to", where.volume(content_of(record))}}}};

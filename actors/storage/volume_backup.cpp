@@ -3,6 +3,7 @@
 #include "actors/config/compression_choice.hpp"
 #include "actors/config/project_keys.hpp"
 #include "actors/config/volume_content.hpp"
+#include "actors/operations/operation_record.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/volume_records.hpp"
@@ -106,6 +107,8 @@ outcome<plan_ptr> plan_of(const snapshot& records, const back_up_volume& request
     auto copy = std::string{is_disk(content) ? "disks" : "custom"} + "/backup-" + make_uuid_v4();
     auto plan = new_saga(of, head, "volume.backup.create", "Backing up storage volume", *name);
     plan->may_cancel = true;
+    auto version = TRY(index_version(post.getVersion()));
+    set_entity_url(*plan, of.url(), "/backups/" + *name);
     plan->before = {{"volume.copy", {{"pool", of.pool}, {"from", of.volume(content)}, {"volume", copy}}},
                     {"volume.pack",
                      {{"project", of.project},
@@ -115,6 +118,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const back_up_volume& request
                       {"backup", *name},
                       {"file", make_uuid_v4()},
                       {"compression", *chosen},
+                      {"version", version},
                       {"expires_at", std::to_string(post.getExpiresAt())},
                       {"optimized", post.getOptimizedStorage() ? "true" : "false"},
                       {"volume_only", post.getVolumeOnly() ? "true" : "false"}}}};

@@ -19,15 +19,16 @@ namespace {
 // A disk cannot shrink, and an ISO volume is as large as its image.
 outcome<void> fit_size(saga& plan, const snapshot& records, const volume_record& target, const volume_source& from,
                        config_map& config) {
-  auto had = parse_size(get(config, "size")).value_or(0), needs = parse_size(get(from.config, "size")).value_or(0);
+  auto had = parse_size(get(config, "size", usual_disk_size)).value_or(0),
+       needs = parse_size(get(from.config, "size", usual_disk_size)).value_or(0);
   if (!is_disk(from.content) || needs == had || (needs < had && from.content == "block")) return {};
   auto where = place_of(target);
-  config["size"] = get(from.config, "size");
+  config["size"] = get(from.config, "size", usual_disk_size);
   plan.commit.writes.push_back(
       put(table::custom_volumes, where.key(), changed(target, [&](schema::VolumeSpec::Builder v) {
             fill(v.initConfig(static_cast<unsigned>(config.size())), config);
           })));
-  return needs > had ? claim_volume(plan, records, where, config) : outcome<void>{};
+  return needs > had ? claim_volume(plan, records, where, from.content, config) : outcome<void>{};
 }
 
 // What the client says of a volume on another server.

@@ -175,7 +175,7 @@ outcome<std::shared_ptr<saga>> plan_of(const snapshot& records, const move_volum
   add_volume_event(*plan, to, "storage-volume-renamed", {{"old_name", from.name}});
   TRY(from.project == to.project ? take_users_along(*plan, records, {from, to, head})
                                  : check_volume_unused(records, from));
-  if (from.project != to.project || !renames) TRY(claim_volume(*plan, records, to, config, &from));
+  if (from.project != to.project || !renames) TRY(claim_volume(*plan, records, to, content, config, &from));
   if (renames) {
     plan->before.push_back(
         {"volume.rename", {{"pool", to.pool}, {"from", from.volume(content)}, {"to", to.volume(content)}}});

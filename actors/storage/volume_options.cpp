@@ -1,7 +1,9 @@
 #include "actors/storage/volume_options.hpp"
 
+#include "actors/messaging/warnings.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/volume_records.hpp"
+#include "actors/storage/pools.hpp"
 #include "actors/storage/volume_keys.hpp"
 #include "backends/storage/pool_quotas.hpp"
 #include "backends/storage/storage_drivers.hpp"
@@ -116,6 +118,17 @@ volume_request volume_request_of(const saga_step& step) {
           .replaces = is_true(get(step.args, "replaces")),
           .is_followed = is_true(get(step.args, "followed")),
           .snapshot = std::string{get(step.args, "snapshot")}};
+}
+
+void warn_if_size_is_ignored(const services& with, const storage_driver& driver, const saga_step& step) {
+  constexpr warning_kind ignored_size{"Storage pool does not enforce sizes", schema::Warning::Severity::MODERATE};
+  std::string volume{get(step.args, "volume")};
+  if (volume_request_of(step).size == 0 || !has_word("containers custom", volume_named(volume).kind) ||
+      driver.has_quotas())
+    return;
+  raise_warning(with, ignored_size, "", "/1.0/storage-pools/" + std::string{get(step.args, "pool")},
+                "The size of " + volume +
+                    " has no effect. A dir pool needs ext4 or XFS with the mount option prjquota");
 }
 
 } // namespace troupe

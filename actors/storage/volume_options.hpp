@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/messaging/services.hpp"
 #include "actors/operations/saga.hpp"
 #include "actors/records/volume_records.hpp"
 #include "backends/storage/storage_driver.hpp"
@@ -35,5 +36,8 @@ saga_step with_options(saga_step step, const config_map& options);
 saga_step with_option_changes(saga_step step, const config_map& before, const config_map& after);
 /// The options, the size and the name of the snapshot that a step gives.
 volume_request volume_request_of(const saga_step& step);
+
+/// Raises a warning if the step gives a `size` to a file system in a pool without quotas. Blocks.
+void warn_if_size_is_ignored(const services& with, const storage_driver& driver, const saga_step& step);
 
 } // namespace troupe

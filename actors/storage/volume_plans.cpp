@@ -48,10 +48,11 @@ void add_volume_event(saga& plan, const volume_place& where, std::string_view ac
                                                std::string{action}, where.url(), context));
 }
 
-outcome<void> claim_volume(saga& plan, const snapshot& records, const volume_place& where, const config_map& config,
-                           const volume_place* from) {
+outcome<void> claim_volume(saga& plan, const snapshot& records, const volume_place& where, std::string_view content,
+                           const config_map& config, const volume_place* from) {
   auto in = find_project(records, where.project);
   auto use = TRY(use_of_volume(in, where.pool, config));
+  if (!is_disk(content)) TRY(check_sizes_enforced(records, in, where.pool));
   bool stays = from && from->project == where.project;
   auto was = counted_as(stays ? *from : where);
   if (is_limited(in.config)) {

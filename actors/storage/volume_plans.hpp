@@ -16,8 +16,8 @@ void also_admit(saga& plan, std::function<outcome<batch>(const snapshot& now)> c
 
 /// Claims the volume's share of its project's limits, which is validated again at the commit. `from`: where it was, if
 /// it moves. Within a project it counts once, but on both pools until the move has ended.
-outcome<void> claim_volume(saga& plan, const snapshot& records, const volume_place& where, const config_map& config,
-                           const volume_place* from = nullptr);
+outcome<void> claim_volume(saga& plan, const snapshot& records, const volume_place& where, std::string_view content,
+                           const config_map& config, const volume_place* from = nullptr);
 
 /// Whether the name is valid and free, and the pool exists.
 outcome<void> check_new_volume(const snapshot& records, const volume_place& where);

@@ -2,6 +2,7 @@
 
 #include "actors/config/config_keys.hpp"
 #include "actors/config/volume_content.hpp"
+#include "actors/projects/project_limits.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
@@ -53,9 +54,11 @@ outcome<beginning> begin_volume(const snapshot& records, const create_volume& re
     if (*content == "iso" && !request.restores)
       return fail(fault::invalid, "An ISO volume is created by an upload, or from a URL");
     if (!request.restores) add_pool_defaults(records, where.pool, *content, config);
-    TRY(settle_size(*content, "", config));
-    config_map args{
-        {"pool", where.pool}, {"volume", where.volume(*content)}, {"size", std::string{get(config, "size")}}};
+    auto sized = config;
+    TRY(settle_size(*content, "", sized));
+    // Terraform fails on a key that it has not sent. A project's limit needs it.
+    if (request.restores || limits_disks(find_project(records, where.project), where.pool)) config = sized;
+    config_map args{{"pool", where.pool}, {"volume", where.volume(*content)}, {"size", sized["size"]}};
     return beginning{{"volume.create", std::move(args)}, *content};
   }
   if (type != "copy") return fail(fault::invalid, "Unknown source type: " + std::string{type});
@@ -86,8 +89,7 @@ outcome<void> check_volume_config(const snapshot& records, const std::string& po
     return fail(fault::invalid, "security.unmapped and security.shifted are mutually exclusive");
   if (content != "block" && !get(config, "security.shared").empty())
     return fail(fault::invalid, "\"security.shared\" is for block volumes only; all others are shared anyway");
-  auto on = load<schema::PoolSpec>(records, table::pools, pool);
-  return is_disk(content) || get(config, "size").empty() || !on ? outcome<void>{} : on->read(check_quotas);
+  return {};
 }
 
 bool is_download(const create_volume& request) {
@@ -115,7 +117,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const create_volume& request)
     TRY(check_volume_config(records, where.pool, begun->content, config));
     auto plan = volume_saga(where, request.request.head, "volume.create",
                             copies ? "Copying storage volume" : "Creating storage volume");
-    TRY(claim_volume(*plan, records, where, config));
+    TRY(claim_volume(*plan, records, where, begun->content, config));
     if (request.upload) plan->input = request.upload;
     plan->before.push_back(with_options(std::move(begun->step), driver_options(config)));
     if (is_custom_transfer(plan->before.back())) settle_received_volume(*plan, records, where);
@@ -155,7 +157,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const update_volume& request)
     if (request.patch)
       for (auto& [key, value] : before) config.emplace(key, value);
     std::erase_if(config, [](auto& entry) { return entry.second.empty(); });
-    TRY(settle_size(content, get(before, "size"), config));
+    if (before.contains("size") || config.contains("size")) TRY(settle_size(content, get(before, "size"), config));
     TRY(check_volume_config(records, where.pool, content, config));
     auto plan = volume_saga(where, request.request.head, "volume.update", "Updating storage volume");
     for (std::string key : {"security.shifted", "security.unmapped"})
@@ -163,7 +165,7 @@ outcome<plan_ptr> plan_of(const snapshot& records, const update_volume& request)
         return fail(fault::in_use, "Cannot change " + key + " while running instances use the volume");
     auto had = get(before, "size"), size = get(config, "size");
     bool grows = size.empty() || parse_size(size).value_or(0) > parse_size(had).value_or(0);
-    if (had != size && grows) TRY(claim_volume(*plan, records, where, config));
+    if (had != size && grows) TRY(claim_volume(*plan, records, where, content, config));
     if (had != size || driver_options(before) != driver_options(config))
       plan->before.push_back(limit_step(where, content, before, config));
     if (had != size && is_disk(content)) // they show their guests how large it is now

@@ -242,10 +242,25 @@ private:
     for (auto& row : names()) {
       if (row.what != one.where) continue;
       auto had = was ? row.names(before_, one.key, *was) : references{};
-      if (auto good = check_there(row.names(after_, one.key, *one.value), had); !good) return good;
+      auto now = row.names(after_, one.key, *one.value);
+      if (was && one.where == table::instances && !check_there(now, had)) add_volumes_of_snapshots(one.key, had);
+      if (auto good = check_there(now, had); !good) return good;
     }
     bool has_users = one.where == table::profiles && (was || profiles_may_be_missing(records_));
     return has_users ? check_users(one) : outcome<void>{};
+  }
+
+  /// A restore may bring back the disk of a volume that has been deleted since.
+  void add_volumes_of_snapshots(const std::string& instance, references& had) const {
+    references named;
+    records_.scan(table::snapshots, instance + '/', [&](std::string_view, std::string_view bytes) {
+      auto devices =
+          message<schema::SnapshotSpec>::from_bytes(bytes).read([](auto taken) { return to_map(taken.getDevices()); });
+      add_device_references(records_, first_parts(instance, 1), devices, named);
+      return true;
+    });
+    for (const auto& each : named.needs)
+      if (each.first == table::custom_volumes) had.needs.insert(each);
   }
 
   /// After the batch. What was missing before may be missed on.

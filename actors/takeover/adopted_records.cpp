@@ -145,6 +145,7 @@ takeover_answer adopt_instance(const takeover_call& call) {
     TRY(copy_uefi_variables(entry, mounted.path));
     config = config_in(what.instance);
     config.emplace("image.vm_layout", "lxd");
+    config.emplace("image.vm_serials", entry.value("disk_serials", "lxd"));
     what.instance = with_config(what.instance, config);
   }
   thing.instance = std::make_shared<backup_index>(backup_index{thing.name, thing.pool, "", false, std::move(what)});

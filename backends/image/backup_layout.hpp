@@ -26,4 +26,7 @@ const backup_layout* find_layout(std::string_view word) noexcept;
 /// "virtual-machine-snapshots/one".
 std::string backup_tree(backup_kind kind, std::string_view snapshot = {});
 
+/// As the tree of a file system volume: the archive is a plain tarball of its files.
+inline constexpr const char* whole_archive = ".";
+
 } // namespace troupe

@@ -1,5 +1,4 @@
 #include "cli/migrate/source.hpp"
-#include "cli/migrate/truncation.hpp"
 #include "cli/migrate/xml.hpp"
 #include "messages/config_key.hpp"
 #include "messages/percent.hpp"
@@ -8,6 +7,7 @@
 #include "runtime/base/io.hpp"
 #include "runtime/base/sync_protocol.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/base/truncation.hpp"
 
 #include <archive.h>
 #include <archive_entry.h>

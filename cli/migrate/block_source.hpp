@@ -2,6 +2,7 @@
 
 #include "messages/error.hpp"
 #include "messages/unique_fd.hpp"
+#include "runtime/base/truncation.hpp"
 
 #include <memory>
 #include <string>
@@ -10,12 +11,8 @@
 namespace troupe {
 
 /// A disk or a file, which is read in the blocks of the protocol.
-class block_source {
+class block_source : public byte_source {
 public:
-  virtual ~block_source() = default;
-  virtual uint64_t size() const = 0;
-  /// Valid until the next call. Empty: the range is all zeros.
-  virtual outcome<std::string_view> read(uint64_t offset, size_t bytes) = 0;
   /// Marks the blocks that may have changed since the last call. False: that is not known, and all were marked.
   virtual bool mark_changes(std::vector<bool>&) { return true; }
 };

@@ -3,30 +3,19 @@
 #include "cli/base/interrupt.hpp"
 #include "cli/base/scratch_dir.hpp"
 #include "cli/migrate/block_source.hpp"
-#include "cli/migrate/truncation.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/disk_magic.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/sync_protocol.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/base/truncation.hpp"
 
 #include <filesystem>
 #include <sys/un.h>
 
 namespace troupe {
 namespace {
-
-struct image_magic {
-  size_t offset;
-  std::string_view bytes;
-  const char* format; // of QEMU; empty: it is compressed
-};
-constexpr image_magic image_magics[] = {
-    {0, "QFI\xfb", "qcow2"}, {0, "KDMV", "vmdk"},    {0, "# Disk DescriptorFile", "vmdk"},
-    {0, "vhdxfile", "vhdx"}, {0, "conectix", "vpc"}, {64, "\x7f\x10\xda\xbe", "vdi"},
-    {0, "\x1f\x8b\x08", ""}, {0, "\xfd\x37zXZ", ""}, {0, "\x28\xb5\x2f\xfd", ""},
-    {0, "PK\x03\x04", ""},   {0, "BZh", ""},
-};
 
 /// The few requests of the NBD protocol that read one export.
 class nbd_source final : public block_source {
@@ -155,19 +144,16 @@ outcome<block_source_ptr> open_disk_image(const std::string& given, uint64_t off
   std::string head(512, 0);
   if (int number = files::sync::read_padded(file.get(), offset, head.data(), head.size()))
     return fail_errno(number, "Cannot read " + path);
-  auto* magic = std::ranges::find_if(
-      image_magics, [&](auto& each) { return head.compare(each.offset, each.bytes.size(), each.bytes) == 0; });
-  if (magic == std::end(image_magics))
-    return with_footer_if_vhd(file_blocks(std::move(file), path, offset, size), path);
-  if (!*magic->format) return fail(fault::invalid, "The disk in " + path + " is compressed; unpack it first");
+  std::string format{disk_format_of(head)};
+  if (format == "raw") return with_footer_if_vhd(file_blocks(std::move(file), path, offset, size), path);
+  if (format.empty()) return fail(fault::invalid, "The disk in " + path + " is compressed; unpack it first");
   // A VMDK without a capacity of its own is a list of other files.
-  if (is_in_archive && magic->format == std::string_view{"vmdk"} &&
-      (head[0] == '#' || files::sync::is_zeros(head.substr(12, 8))))
+  if (is_in_archive && format == "vmdk" && (head[0] == '#' || files::sync::is_zeros(head.substr(12, 8))))
     return fail(fault::invalid, "A disk in " + path + " refers to other files");
   nlohmann::json below{{"driver", "file"}, {"filename", path}};
   if (is_in_archive)
     below = {{"driver", "raw"}, {"offset", offset}, {"size", (size + 511) / 512 * 512}, {"file", below}};
-  auto options = "json:" + dump_json(nlohmann::json{{"driver", magic->format}, {"file", below}});
+  auto options = "json:" + dump_json(nlohmann::json{{"driver", format}, {"file", below}});
   auto info = parse_json(TRY(run_qemu_tool({"qemu-img", "info", "--output=json", options}, path)));
   TRY(check_self_contained(path, info, is_in_archive));
   TRY(check_not_truncated(path, options, extents_of_image(info, {path, offset, size})));

@@ -1,6 +1,6 @@
-#include "cli/migrate/byte_order.hpp"
 #include "cli/migrate/source.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/byte_order.hpp"
 #include "runtime/base/encoding.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/sync_protocol.hpp"

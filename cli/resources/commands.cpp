@@ -77,6 +77,11 @@ constexpr argument device_set_arguments[] = {Name, arg::device, arg::settings};
 template <const argument& Name>
 constexpr argument device_get_arguments[] = {Name, arg::device, arg::key};
 
+constexpr argument project_delete_arguments[] = {
+    arg::several(arg::project),
+    {"-f,--force", kind::flag, "also delete what it holds; instances and volumes go to its trash, if it has one"},
+    {"--yes", kind::flag, "with --force: do not ask"}};
+
 constexpr argument profile_of_instance_arguments[] = {arg::instance, arg::profile};
 constexpr argument assign_arguments[] = {
     arg::instance, {"PROFILES", kind::required_positional, "complete list of profiles (comma-separated)"}};
@@ -314,6 +319,7 @@ constexpr command table[] = {
 
     {"project list", "List projects", list_arguments, run_project_list},
     {"project info", "Show a project's limits and usage", table_arguments<arg::project>, run_project_info},
+    {"project delete", "Delete projects", project_delete_arguments, run_project_delete},
     {"project switch", "Set the current project", one_arguments<arg::project>, run_project_switch},
 };
 

@@ -1,8 +1,12 @@
+#include "cli/base/confirm.hpp"
+#include "cli/base/interrupt.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/list/list.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
+#include "cli/resources/verbs.hpp"
+#include "cli/tasks/task.hpp"
 #include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
@@ -12,6 +16,16 @@ namespace troupe {
 using nlohmann::json;
 
 namespace {
+
+outcome<void> delete_project(const resource& project, const invocation& call) {
+  if (!call.flag("--force")) return delete_resource(project, call);
+  TRY(read_resource(project));
+  TRY(confirm(call,
+              "Delete the " + project.title() + " with all its instances, volumes, images, networks and profiles?"));
+  interrupt stop;
+  return do_task(project.on, stop, "Deleting the " + project.title(), "DELETE", project.url("force=true"), nullptr)
+      .map([](auto&&) {});
+}
 
 std::string amount_of(const json& row, const char* key) {
   auto value = row.value(key, int64_t{-1});
@@ -58,6 +72,10 @@ outcome<void> run_project_info(const invocation& call) {
     rows.back()["name"] = name;
   }
   return print_list(call, resource_columns, rows);
+}
+
+outcome<void> run_project_delete(const invocation& call) {
+  return with_each<named<project_kind>, delete_project>(call);
 }
 
 } // namespace troupe

@@ -25,6 +25,7 @@ outcome<void> run_profile_assign(const invocation& call);
 outcome<void> run_project_list(const invocation& call);
 outcome<void> run_project_switch(const invocation& call);
 outcome<void> run_project_info(const invocation& call);
+outcome<void> run_project_delete(const invocation& call);
 
 outcome<void> run_network_list(const invocation& call);
 outcome<void> run_network_create(const invocation& call);

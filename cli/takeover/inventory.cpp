@@ -102,6 +102,7 @@ private:
         if (text_of(device, "type") == "disk" && text_of(device, "path") == "/") instance["pool"] = device["pool"];
       instance["snapshots"] = TRY(list_at(api_, instance_path(instance, "/snapshots")));
       instance["backups"] = TRY(list_at(api_, instance_path(instance, "/backups"))).size();
+      instance["disk_serials"] = from_.title.starts_with("Incus") ? "incus" : "lxd";
       all_["instances"].push_back(std::move(instance));
     }
     return {};

@@ -121,7 +121,8 @@ int run_command_line(int argc, char** argv) {
   }
   if (done) return line.call.exit_code;
   if (line.call.exit_code == exit_usage) return misused(done.error().message, line.at.path);
-  print_error(done.error().message, hint_for_error(line.at.path, done.error().message));
+  print_error(done.error().message,
+              hint_for_error(line.at.path, done.error().message) + hint_for_name(line.call, done.error().message));
   return exit_failed;
 }
 

@@ -30,9 +30,4 @@ std::vector<tree_word> words_below(const std::string& path);
 /// What a group is about; of one without a line of its own, what it can do.
 std::string group_summary(const std::string& path);
 
-/// Those of `known` that somebody may have meant, the nearest first; three at most.
-std::vector<std::string> nearest(const std::string& typed, const std::vector<std::string>& known);
-/// ": did you mean "list"?", or nothing.
-std::string suggestion(const std::string& typed, const std::vector<std::string>& known);
-
 } // namespace troupe

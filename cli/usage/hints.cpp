@@ -1,7 +1,12 @@
 #include "cli/usage/hints.hpp"
 
+#include "cli/remote/remote.hpp"
+#include "messages/suggestion.hpp"
+#include "runtime/base/text.hpp"
+
 #include <algorithm>
 #include <grp.h>
+#include <nlohmann/json.hpp>
 #include <pwd.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -63,6 +68,24 @@ std::string hint_for_misuse(const std::string& command, const std::string& unkno
   auto typed = command.empty() ? unknown : command + " " + unknown;
   for (auto& each : renamed_commands)
     if (each.typed == typed) return "Use \"troupe " + std::string{each.ours} + "\".";
+  return {};
+}
+
+std::string hint_for_name(const invocation& call, const std::string& message) {
+  if (!message.ends_with("Instance not found")) return {};
+  auto typed = call.words;
+  for (const auto& [name, value] : call.values)
+    if (!name.starts_with('-') && !value.empty()) typed.insert(typed.begin(), value);
+  typed.resize(std::min<size_t>(typed.size(), 4)); // each costs a request
+  for (const auto& word : typed) {
+    auto found = find_remote(call, word.substr(0, word.find('/')));
+    if (!found) continue;
+    std::vector<std::string> names;
+    for (std::string url : found->on.at.get(found->on.url("/1.0/instances")).value_or(nlohmann::json::array()))
+      names.emplace_back(split(split(url, '?').front(), '/').back());
+    if (auto similar = suggestion(found->name, names); !similar.empty() && std::ranges::count(names, found->name) == 0)
+      return "There is no instance \"" + found->name + '"' + similar;
+  }
   return {};
 }
 

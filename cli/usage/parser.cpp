@@ -1,5 +1,6 @@
 #include "cli/usage/parser.hpp"
 
+#include "messages/suggestion.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>

@@ -1,5 +1,6 @@
 #include "cli/usage/help_text.hpp"
 #include "cli/usage/runs.hpp"
+#include "messages/suggestion.hpp"
 
 #include <iostream>
 

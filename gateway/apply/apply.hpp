@@ -7,7 +7,7 @@ namespace troupe {
 
 class local_api;
 
-/// A document to apply, an event to revert, or else the name of a document.
+/// A document to apply, an event to revert, a resource to delete by force, or else the name of a document.
 struct change_source {
   std::shared_ptr<const header> head;
   std::optional<message<schema::ApplyPost>> document = {};
@@ -15,6 +15,7 @@ struct change_source {
   bool force = false;
   std::optional<std::string> name = {};
   std::optional<std::vector<std::string>> released = {}; // unset: its last apply is reverted
+  std::optional<record_key> deleted = {};
 };
 
 struct begin_changes : change_source {

@@ -7,6 +7,7 @@
 #include "gateway/apply/change_effects.hpp"
 #include "gateway/apply/document.hpp"
 #include "gateway/apply/document_records.hpp"
+#include "gateway/apply/forced_deletion.hpp"
 #include "gateway/apply/needed_restarts.hpp"
 #include "gateway/apply/revert_plan.hpp"
 #include "gateway/apply/sequence_check.hpp"
@@ -40,6 +41,7 @@ using apply_ptr = std::shared_ptr<apply_data>;
 
 outcome<change_set> changes_of_source(const api_session& session, const change_source& source, bool validates) {
   if (source.document) return source.document->read([&](auto post) { return plan_document(session, post, validates); });
+  if (source.deleted) return plan_forced_deletion(session, *source.deleted, source.head->to_trash);
   if (!source.name) return plan_revert(session, source.event, source.force);
   return source.released ? plan_release(session, *source.name, *source.released)
                          : plan_document_revert(session, *source.name, source.force);
@@ -48,7 +50,9 @@ outcome<change_set> changes_of_source(const api_session& session, const change_s
 outcome<change_set_ptr> plan_source(const api_session& session, const change_source& source, bool validates) {
   auto planned = TRY(changes_of_source(session, source, validates));
   add_effects(session.with, planned);
-  if (validates) TRY(check_in_sequence(session, planned));
+  if (source.deleted && !planned.notes.empty()) // nobody reads its plan
+    return fail(fault::wrong_state, "Nothing was deleted: " + planned.notes.front() + "; delete it by itself first");
+  if (validates && !source.deleted) TRY(check_in_sequence(session, planned));
   auto records = session.with.db.read();
   if (validates) planned.restarts = needed_restarts(records, session.head.who, planned);
   TRY(check_demands(records, source.head->demands));

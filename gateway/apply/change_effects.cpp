@@ -78,7 +78,8 @@ void add_deletion_effects(consequences& to, const snapshot& records, planned_cha
   append_effects(to, deleted);
   if (of.first == table::projects)
     for (const auto& image : keys_of(records, table::images, of.second + '/'))
-      append_effects(to, consequences_of_deletion(records, {table::images, image}, false));
+      if (std::ranges::count(to, id_of_record(records, {table::images, image}).id, &consequence::id) == 0)
+        append_effects(to, consequences_of_deletion(records, {table::images, image}, false));
 }
 
 // Without the secrets, or the digest would confirm a guess.
@@ -92,7 +93,7 @@ std::string details_of_change(const snapshot& records, const change_set& all, co
 
 void add_effects(const services& with, change_set& changes) {
   for (auto& one : changes.changes)
-    if (one.action == "delete") choose_trash(with, one, changes.notes);
+    if (one.action == "delete" && changes.chooses_trash) choose_trash(with, one, changes.notes);
   auto records = with.db.read();
   for (auto& one : changes.changes) {
     auto of = record_of_ref(records, one.of);

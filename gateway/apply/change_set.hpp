@@ -81,6 +81,7 @@ struct change_set {
   consequences effects = {};
   std::vector<std::string> notes = {};
   bool reverts_apply = false;
+  bool chooses_trash = true; // else each deletion has its `to_trash` already
 
   /// nullptr: the document does not list it.
   const declared_resource* listing_of(const resource_ref& of) const;

@@ -2,6 +2,7 @@
 
 #include "actors/config/instance_kinds.hpp"
 #include "actors/config/volume_content.hpp"
+#include "actors/instances/instance.hpp"
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -107,11 +108,11 @@ outcome<std::optional<transfer_link::remote>> target_of(Post post, bool live) {
 
 /// The link, known to who watches over trust; with secrets, for who connects to us.
 migration_secrets open_streams(door_context& context, const principal& who, const std::string& operation,
-                               const std::shared_ptr<transfer_link>& link, bool live, bool we_connect) {
+                               const std::shared_ptr<transfer_link>& link, bool we_connect) {
   migration_secrets secrets;
   std::vector<std::string> required;
   if (!we_connect) {
-    required = transfer_streams(live);
+    required = link->streams();
     for (auto& name : required) secrets.emplace(name, random_hex(32));
   }
   context.streams.open(operation, who.username, secrets, required, link, connect_time);
@@ -126,6 +127,9 @@ migration_secrets open_streams(door_context& context, const principal& who, cons
 
 outcome<sending> sending_of(const header& head, const std::string& name, schema::RenameInstance::Reader post) {
   if (!may_read(head.who, {"instance", head.project, name})) return fail(fault::forbidden, "not authorized");
+  if (has_overrides(post))
+    return fail(fault::unsupported,
+                "The config, devices and profiles of a migrated instance belong in the request to its target");
   auto to = target_of(post, post.getLive());
   if (!to) return tl::unexpected{to.error()};
   bool with_snapshots = !post.getInstanceOnly() && !post.getContainerOnly();
@@ -247,6 +251,7 @@ begin_live operation_of(const services& with, std::shared_ptr<const header> head
 
 outcome<coming> sender_of(schema::CreateInstance::Reader post) {
   auto source = post.getSource();
+  if (source.getType() == "conversion") return coming{.is_upload = true};
   if (auto good = check_migration(source, post.getType()); !good) return tl::unexpected{good.error()};
   bool live = comes_running(post);
   if (view(source.getMode()) == "push") return coming{live, std::nullopt};
@@ -269,7 +274,7 @@ migration_secrets send(door_context& context, const principal& who, const operat
   auto id = id_of(operation);
   bool live = out.live();
   auto link = std::make_shared<transfer_link>(what.to, live);
-  auto secrets = open_streams(context, who, id, link, live, what.to.has_value());
+  auto secrets = open_streams(context, who, id, link, what.to.has_value());
   // A departure to another member holds the pins itself.
   send_order order{what.project, what.name, what.snapshot.empty(), out.departs && what.to.has_value()};
   order.custom = out.custom;
@@ -288,9 +293,9 @@ migration_secrets send(door_context& context, const principal& who, const operat
 migration_secrets receive(door_context& context, const principal& who, const operation_record& operation,
                           const coming& what) {
   auto id = id_of(operation);
-  auto link = std::make_shared<transfer_link>(what.from, what.live);
+  auto link = std::make_shared<transfer_link>(what.from, what.live, what.is_upload);
   if (!context.moves.offer(id, link)) return {};
-  return open_streams(context, who, id, link, what.live, what.from.has_value());
+  return open_streams(context, who, id, link, what.from.has_value());
 }
 
 } // namespace troupe

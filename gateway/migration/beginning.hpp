@@ -36,6 +36,7 @@ begin_live operation_of(const services& with, std::shared_ptr<const header> head
 struct coming {
   bool live = false; // it runs on the way
   std::optional<transfer_link::remote> from = {};
+  bool is_upload = false; // of a conversion
 };
 outcome<coming> sender_of(schema::CreateInstance::Reader post);
 outcome<coming> sender_of(schema::VolumesPost::Reader post);

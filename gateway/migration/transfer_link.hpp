@@ -24,7 +24,12 @@ public:
     remote_operation where;
     std::map<std::string, std::string> secrets; // by the streams' names
   };
-  transfer_link(std::optional<remote> to, bool live) : to_{std::move(to)}, live_{live} {}
+  /// `is_upload`: it has only the stream "fs".
+  transfer_link(std::optional<remote> to, bool live, bool is_upload = false)
+      : to_{std::move(to)}, live_{live}, is_upload_{is_upload} {}
+  std::vector<std::string> streams() const {
+    return is_upload_ ? std::vector<std::string>{"fs"} : transfer_streams(live_);
+  }
   ~transfer_link() override {
     if (disk_thread_) disk_thread_->cancel();
   }
@@ -60,10 +65,10 @@ public:
   void cut() override;
 
 private:
-  bool is_complete() const { return control_ && data_ && (!live_ || machine_.size() == 2); }
+  bool is_complete() const { return (control_ || is_upload_) && data_ && (!live_ || machine_.size() == 2); }
 
   const std::optional<remote> to_;
-  const bool live_;
+  const bool live_, is_upload_;
   std::mutex lock_; // guards all below
   std::condition_variable changed_;
   std::shared_ptr<message_channel> control_, data_;

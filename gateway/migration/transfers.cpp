@@ -12,7 +12,9 @@
 #include "actors/operations/saga_pins.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
+#include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_transfer.hpp"
+#include "gateway/migration/conversion.hpp"
 #include "gateway/migration/disk_streams.hpp"
 #include "gateway/migration/progress.hpp"
 #include "messages/move_guard.capnp.h"
@@ -360,6 +362,11 @@ outcome<step_result> transfers::receive(const step_act& act, storage_driver& dri
     link->refuse(why);
     return tl::unexpected{why};
   };
+  warn_if_size_is_ignored(with_, driver, act.step());
+  if (!act.arg("conversion").empty()) {
+    auto done = receive_conversion(with_, *link, driver, act, rsync_, reporter_of(act.operation())->of_bytes());
+    return done ? outcome<step_result>{step_result{}} : refuse(done.error());
+  }
   if (is_custom_transfer(act.step())) {
     auto snapshots =
         receive_custom_volume(*link, with_.db, driver, act, rsync_, reporter_of(act.operation())->of_bytes());

@@ -2,6 +2,7 @@
 
 #include "gateway/http/id_headers.hpp"
 #include "gateway/rest/ids.hpp"
+#include "gateway/rest/peer_inputs.hpp"
 #include "runtime/base/sha256.hpp"
 
 namespace troupe {
@@ -39,6 +40,7 @@ void complete(rest_request& request) {
 
 void admit(rest_request request, const route& row, std::function<void(const rest_request&)> then) {
   bool keyed = !request.http->header(key_header).empty(), plan = is_true(request.http->parameter("plan"));
+  if (auto good = check_peer_inputs(*request.http); !good) return reply_error(request, good.error());
   if (auto good = read_binding(request, row); !good) return reply_error(request, good.error());
   if (row.method == "GET") add_id_headers(request);
   if (row.method == "GET" || row.method == "HEAD") return then(request);

@@ -97,6 +97,7 @@ outcome<std::string> list_images(const rest_request& from) {
   if (!filter) return tl::unexpected{filter.error()};
   auto records = from.with().db.read();
   bool all = is_true(from.http->parameter("all-projects"));
+  if (all && from.head->who.level == trust::none) return fail(fault::forbidden, "not authorized");
   std::map<std::string, alias_index> aliases; // by project
   json_list list;
   records.scan(table::images, all ? "" : from.head->project + "/", [&](std::string_view key, std::string_view bytes) {

@@ -1,6 +1,7 @@
 #include "actors/instances/instances.hpp"
 #include "actors/cluster/moves.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "gateway/apply/apply.hpp"
 #include "gateway/cluster/destination.hpp"
 #include "gateway/rest/all_projects.hpp"
 #include "gateway/rest/cluster/routes.hpp"
@@ -12,6 +13,7 @@
 #include "gateway/views/filter.hpp"
 #include "gateway/views/instance_view.hpp"
 #include "gateway/views/json_lists.hpp"
+#include "messages/config_key.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -121,7 +123,7 @@ void post_instances(const rest_request& from) {
   if (from.http->header("Content-Type") == "application/octet-stream") return import_file(from);
   auto body = body_of<schema::CreateInstance>(from);
   if (!body) return reply_error(from, body.error());
-  if (body->read([](auto post) { return view(post.getSource().getType()) == "migration"; }))
+  if (body->read([](auto post) { return has_word("migration conversion", view(post.getSource().getType())); }))
     return receive_migration(from, *body);
   auto onward = body->read(
       [&](auto post) { return destination_of_copy(from.with().db.read(), *from.head, post, named_target(from)); });
@@ -193,6 +195,11 @@ void post_rebuild(const rest_request& from) {
 }
 
 void delete_instance_(const rest_request& from) {
+  if (is_true(from.http->parameter("force")))
+    return ask_async(
+        from, role::apply,
+        begin_changes{{.head = from.head,
+                       .deleted = record_key{table::instances, in_project(from.head->project, from.parameter(0))}}});
   ask_async(from, role::instances, letter_to_instance{target(from), delete_instance{from.head}});
 }
 

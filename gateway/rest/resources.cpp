@@ -1,5 +1,6 @@
 #include "gateway/rest/resources.hpp"
 
+#include "gateway/apply/apply.hpp"
 #include "gateway/rest/cluster/on_all_members.hpp"
 #include "gateway/views/filter.hpp"
 #include "gateway/views/json_lists.hpp"
@@ -100,6 +101,9 @@ outcome<void> send_change(const rest_request& from, change_verb verb) {
   change_resource request{from.head, *id.kind, verb, what};
   if (verb == change_verb::RENAME && id.kind->type == "project") // LXD answers with an operation here
     ask_async(from, role::resources, request);
+  else if (verb == change_verb::REMOVE && id.kind->type == "project" && is_true(from.http->parameter("force")))
+    ask_sync(from, role::apply, "",
+             begin_changes{{.head = from.head, .deleted = record_key{table::projects, id.key()}}});
   else if (hooks.per_member && verb != change_verb::RENAME)
     change_per_member(from, id, request);
   else if (hooks.answers_with && verb == change_verb::CREATE)

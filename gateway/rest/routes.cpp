@@ -249,6 +249,7 @@ constexpr route own_routes[] = {
     {"PATCH", "/1.0/cluster/groups/{name}", access::admin, put_member_group, false, starts::other},
     {"POST", "/1.0/cluster/groups/{name}", access::admin, post_member_group, false, starts::other},
     {"DELETE", "/1.0/cluster/groups/{name}", access::admin, delete_member_group, false, starts::other},
+    {"GET", "/internal/ready", access::admin, get_root},
     {"POST", "/internal/cluster/recover", access::admin, post_cluster_recovery, false, starts::other},
     {"POST", "/internal/cluster/join", access::open, post_join, false, starts::other},
     {"GET", "/internal/cluster/peers", access::open, get_peers},

@@ -1,5 +1,7 @@
 #include "actors/storage/volumes.hpp"
 #include "actors/instances/instance_volume_notes.hpp"
+#include "actors/storage/backup_index.hpp"
+#include "backends/image/archives.hpp"
 #include "gateway/rest/cluster/routes.hpp"
 #include "gateway/rest/migration.hpp"
 #include "gateway/rest/routes.hpp"
@@ -10,6 +12,8 @@
 #include "gateway/views/volume_view.hpp"
 
 #include <nlohmann/json.hpp>
+
+#include <sys/stat.h>
 
 namespace troupe {
 namespace {
@@ -43,8 +47,21 @@ void restore_volume_archive(const rest_request& from) {
   if (!taken) reply_error(from, {fault::busy, "The server is overloaded; try again"});
 }
 
-// An ISO image, or a backup.
+void import_tarball(const rest_request& from) {
+  if (!from.http->spool) return reply_error(from, {fault::invalid, "The tarball is missing"});
+  import_volume_backup request{from.parameter(0), std::string{from.http->header("X-LXD-name")}, from.head,
+                               std::make_shared<const unique_fd>(std::move(from.http->spool)),
+                               std::make_shared<const volume_index>()};
+  request.source = [file = request.file](backup_kind kind, new_volume& into, const cancel_token& stop) {
+    chmod(into.directory().c_str(), 0711); // as a new volume, unless the tarball has an entry for it
+    return unpack_backup(kind, *file, {{whole_archive, &into}}, {}, &stop).map([](auto&&) {});
+  };
+  ask_async(from, role::pools, std::move(request));
+}
+
+// An ISO image, a tarball or a backup.
 void import_volume_file(const rest_request& from) {
+  if (from.http->header("X-LXD-type") == "tar") return import_tarball(from);
   if (from.http->header("X-LXD-type") != "iso") return restore_volume_archive(from);
   if (!from.http->spool || from.http->spool_size == 0)
     return reply_error(from, {fault::invalid, "The ISO image is missing"});

@@ -390,6 +390,20 @@ constexpr std::string_view extension_names[] = {
     "troupe_acl_decision",      // ours: see docs/how-to/network-acls.md
     "troupe_event_cursor",      // ours: see docs/reference/events.md
     "troupe_operation_history", // ours: see docs/reference/operations.md
+    "vm_boot_priority",
+    "disk_state_quota",
+    "instance_move_config",
+    "server_instance_type_info",
+    "instance_import_conversion",
+    "metadata_configuration_entity_types",
+    "metadata_configuration_scope",
+    "project_default_network_and_storage",
+    "backup_metadata_version",
+    "device_patch_removal",
+    "import_custom_volume_tar",
+    "projects_force_delete",
+    "instance_force_delete",
+    "operation_metadata_entity_url",
     "troupe_operation_progress",
     "troupe_sinks",            // ours: see docs/how-to/sinks.md
     "troupe_backup_jobs",      // ours: see docs/how-to/backup-jobs.md

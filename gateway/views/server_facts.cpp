@@ -22,7 +22,7 @@ namespace {
 
 // The LXD whose API this is, as its clients compare it: a plain number, since some take a suffix for a release before
 // it.
-constexpr std::string_view lxd_version = "5.0.2";
+constexpr std::string_view lxd_version = "5.21.0";
 
 std::string os_release(std::string_view key) {
   std::ifstream in{"/etc/os-release"};
@@ -78,6 +78,8 @@ void fill_environment(schema::Server::Environment::Builder env, const services& 
   auto machines = with.machines.version(); // empty: there is no QEMU on this host
   env.setDriver(machines.empty() ? "lxc" : "lxc | qemu");
   env.setDriverVersion(with.containers.version() + (machines.empty() ? "" : " | " + machines));
+  machines.empty() ? env.setInstanceTypes({"container"}) : env.setInstanceTypes({"container", "virtual-machine"});
+  env.setBackupMetadataVersionRange({1, 2});
   env.setFirewall("nftables");
   env.setKernel(host.sysname);
   env.setKernelArchitecture(host.machine);

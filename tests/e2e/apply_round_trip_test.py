@@ -21,7 +21,8 @@ TEXTS = [*NAMES, *NUMBERS, "~", "Null", "-0", "+1", "1_000", "0o17", ".inf", "12
          "grüße 日本語 🎭", "\u0085", "a\u2028b", "\ufeffmark", "\u00a0", "\x1b[0m", "\x7f", "a: b", "a #b", "#cloud-config\nruncmd:\n- ls\n", "- a", "-", "? a", "key:",
          "[a]", "{}", '{"a": 1}', "*a", "&a", "!!str a", "|", ">-", "%a", "@a", "`a`", "'", '"', "\\n", "${HOME}", "long  words " * 30]
 # Fields of a creation that are not properties of the resource. An export leaves out ephemeral instances.
-NOT_EXPORTED = {"instances": {"source", "start", "restore", "stateful", "instance_type", "ephemeral"}, "storage_volumes": {"source"}}
+NOT_EXPORTED = {"instances": {"source", "start", "restore", "stateful", "instance_type", "ephemeral"}, "storage_volumes": {"source"},
+                "projects": {"storage", "network"}}
 Resource = collections.namedtuple("Resource", "list collection project body")
 
 

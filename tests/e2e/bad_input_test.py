@@ -14,7 +14,7 @@ IMAGE = {"Content-Type": "application/octet-stream"}
 
 METADATA = "architecture: x86_64\ncreation_date: 1700000000\nproperties: {os: Evil}\n"
 
-BAD_NAMES = ["..", ".", "a/b", "a\nb", "a\0b", "a b", "-a", "a-", "1a", "a_b", "é", "a" * 64, "%2e%2e", "a.b", "$(id)", "\u202ea"]
+BAD_NAMES = ["..", ".", "a/b", "a\nb", "a\0b", "a b", "-a", "a-", "12", "a_b", "é", "a" * 64, "%2e%2e", "a.b", "$(id)", "\u202ea"]
 
 # Of POST /1.0/instances, beside a good name and source.
 BAD_INSTANCES = [

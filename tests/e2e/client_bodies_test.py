@@ -136,7 +136,7 @@ class ClientBodiesTest(DaemonTest):
     def test_the_ui_knows_who_it_works_for_and_what_can_be_set(self):
         server = self.daemon.get("/1.0")
         self.assertEqual((server["auth_user_name"], server["auth_user_method"]), ("root", "unix"))
-        self.assertRegex(server["environment"]["server_version"], r"^5\.0\.\d+$")  # the Terraform provider takes no less, and nothing longer
+        self.assertRegex(server["environment"]["server_version"], r"^5\.21\.\d+$")  # the Terraform provider takes no less, and nothing longer
         self.assertNotEqual(server["environment"]["troupe_version"], server["environment"]["server_version"])
         keys = self.daemon.get("/1.0/metadata/configuration")["configs"]["instance"]["resource-limits"]["keys"]
         self.assertIn("limits.memory", [name for key in keys for name in key])

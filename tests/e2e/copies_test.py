@@ -106,10 +106,6 @@ class CopiesTest(DaemonTest):
                              ({"name": name, "migration": True, "pool": "default"}, 400),
                              ({"name": "a/b", "migration": True, "pool": "plain"}, 400)):
             self.assertEqual(self.daemon.outcome("POST", path, body)[0], status, body)
-        self.daemon.lxc("config", "device", "set", name, "root", "size=100MiB")
-        status, problem = self.daemon.outcome("POST", path, {"name": name, "migration": True, "pool": "plain"})
-        self.assertEqual(status, 400, problem)
-        self.assertIn("cannot limit", problem)
         self.assertEqual(facts(), before)
 
     def test_a_move_to_another_project(self):

@@ -22,6 +22,7 @@ PROVED = {(kind, option) for kind in ("usb", "unix-hotplug", "gpu") for option i
 PROVED |= {("usb", option) for option in ("busnum", "devnum", "serial", "required")} | {("gpu", option) for option in ("gputype", "id", "pci")}
 PROVED |= {("unix-hotplug", option) for option in ("subsystem", "required")}
 PROVED |= {("disk", option) for option in ("boot.priority", "io.bus", "io.cache", "io.threads")}  # machines_test.py, machine_devices_test.py
+PROVED |= {("disk", "size.state"), *((f"nic-{kind}", "boot.priority") for kind in ("bridged", "routed", "p2p", "macvlan", "ovn"))}  # vm_guest_view_test.py
 PROVED |= {(kind, "network") for kind in ("nic-macvlan", "nic-physical")}  # networks_test.py
 PROVED |= {("nic-routed", f"{family}.neighbor_probe") for family in ("ipv4", "ipv6")}  # nic_addresses_test.py
 PROVED |= {("nic-physical", "mtu"), ("nic-physical", "hwaddr"), *(("nic-bridged", f"ipv{v}.routes.external") for v in "46")}  # network_bridge_test.py

@@ -35,6 +35,16 @@ class DirLoopCases(Api):
         if os.path.ismount(directory):
             run("umount", directory)
 
+    def test_a_failed_resize_warns_and_does_not_block_the_pool(self):
+        file, directory = self.pool("stuck")
+        run("mount", "--bind", "-o", "ro", file, file)
+        self.addCleanup(run, "umount", file)
+        self.refusal("PATCH", f"{POOLS}/stuck", {"config": {"size": "512MiB"}})
+        self.assertIn("try again", self.refusal("PATCH", f"{POOLS}/stuck", {"description": "new"}))
+        self.must("PATCH", f"{POOLS}/stuck", {"description": "new"})
+        self.assertIn("smaller than its size", str(self.daemon.get("/1.0/warnings?recursion=1")))
+        self.assertEqual((directory / "custom/default_data/file").read_text(), "kept")
+
     def test_the_pool_is_an_ext4_that_is_deleted_with_it(self):
         file, directory = self.pool("own")
         self.assertEqual((file.stat().st_size, run("findmnt", "-no", "FSTYPE", directory).stdout), (256 * MIB, "ext4\n"))

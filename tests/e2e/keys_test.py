@@ -243,7 +243,7 @@ class KeysTest(DaemonTest):
 
     @proves("raw.idmap")
     def test_ids_that_are_the_hosts_own(self):
-        for value in ("both 1000", "both 0 0", "nobody 1 1", "uid 1-5 1-4", "uid 5 5\ngid 5 5\nboth 5 5"):
+        for value in ("both 1000", "nobody 1 1", "uid 1-5 1-4", "uid 5 5\ngid 5 5\nboth 5 5"):
             self.assertIn("raw.idmap", self.refused(f"raw.idmap={value}"))
         self.set("raw.idmap=both 1234 1000\nuid 50000-50009 500-509")
         folder = self.daemon.home / "ids"

@@ -6,7 +6,7 @@ import tempfile
 import threading
 import unittest
 
-from troupe_e2e import DaemonTest, run
+from troupe_e2e import DaemonTest, eventually, run
 
 
 class Sized:
@@ -180,11 +180,15 @@ class OnXfsProjects(OnProjects):
 class OnDir(DaemonTest):
     driver = "dir"
 
-    def test_a_size_is_refused_where_the_pool_cannot_keep_it(self):
-        name = self.daemon.name("sized")
-        refused = self.daemon.lxc("launch", "busybox", name, "-d", "root,size=20MiB", check=False)
-        self.assertIn("cannot limit the size", refused.stderr)
-        self.assertEqual(self.daemon.request("GET", f"/1.0/instances/{name}")[0], 404)
+    def test_a_size_that_the_pool_cannot_enforce_raises_a_warning(self):
+        self.daemon.launch("sized", "busybox", "-d", "root,size=20MiB")
+        eventually(lambda: "does not enforce sizes" in str(self.daemon.get("/1.0/warnings?recursion=1")), "the warning")
+
+    def test_such_a_size_does_not_satisfy_the_limit_of_a_project(self):
+        self.daemon.lxc("project", "create", "limited", "-c", "limits.disk=1GiB", "-c", "features.images=false", "-c", "features.profiles=false")
+        self.addCleanup(self.daemon.lxc, "project", "delete", "limited")  # which must be empty
+        for words in (("init", "busybox", "c1", "-d", "root,size=20MiB"), ("storage", "volume", "create", "default", "v", "size=20MiB")):
+            self.assertIn("cannot limit the size", self.daemon.lxc("--project", "limited", *words, check=False).stderr)
 
 
 if __name__ == "__main__":

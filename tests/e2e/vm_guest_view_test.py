@@ -72,7 +72,7 @@ class GuestView(MachineTest):
         eventually(lambda: "pc-q35-1.0" in str(self.daemon.get("/1.0/warnings?recursion=1")), "the warning")
 
     def test_a_nic_with_a_priority_boots_before_the_disk(self):
-        name = self.create("pxe", "busybox-vm")
+        name = self.create("pxe", "busybox-vm", "-d", "root,size.state=1GiB")
         self.daemon.lxc("config", "device", "override", name, "eth0", "boot.priority=5")
         self.daemon.turn("start", name)
         def console():

@@ -907,7 +907,7 @@ class SagaKillTest(KillPoints, DaemonTest):
         known = set(self.daemon.get("/internal/faults")["sagas"]) - {"instance.arrive", "instance.depart", "instance.takeover"}  # the tests of clusters have several daemons for them
         known.remove("backup.store")  # in backup_kill_test.py
         derived = {f"{kind['type']}.{verb}" for kind in self.daemon.get("/1.0/metadata/resources") for verb in ("create", "update", "rename", "delete")}
-        self.assertEqual(known - derived - {"apply.document", "apply.revert", "apply.release"}, set(self.CASES) - derived, "each saga has a case here, in resource_contract_test.py or in apply_kill_test.py")
+        self.assertEqual(known - derived - {"apply.document", "apply.force", "apply.revert", "apply.release"}, set(self.CASES) - derived, "each saga has a case here, in resource_contract_test.py or in apply_kill_test.py")
         report = []
         for kind, cases in list(self.CASES.items())[PART - 1::PARTS]:
             if ONLY and kind not in ONLY:

@@ -9,7 +9,7 @@ set(parsers
   backends/transfer/stream/send_stream.cpp
   gateway/http/http_parser.cpp gateway/http/http_request.cpp gateway/http/proxy_header.cpp
   gateway/http/websocket_frames.cpp gateway/oidc/jwt.cpp gateway/views/filter.cpp
-  runtime/base/encoding.cpp runtime/listen_address.cpp)
+  runtime/base/encoding.cpp runtime/base/truncation.cpp runtime/listen_address.cpp)
 list(TRANSFORM parsers PREPEND ${CMAKE_SOURCE_DIR}/)
 file(GLOB targets CONFIGURE_DEPENDS *_targets.cpp)
 

@@ -3,6 +3,7 @@
 #include "backends/image/remote/image_catalog.hpp"
 #include "backends/image/remote/simplestreams.hpp"
 #include "backends/image/template_engine.hpp"
+#include "runtime/base/truncation.hpp"
 #include "tests/fuzz/target.hpp"
 
 #include <nlohmann/json.hpp>
@@ -43,14 +44,30 @@ bool qcow2(std::string_view input) {
   return true;
 }
 
+bool disk_tables(std::string_view input) {
+  struct in_memory : byte_source {
+    std::string_view content;
+    uint64_t size() const override { return content.size(); }
+    outcome<std::string_view> read(uint64_t offset, size_t bytes) override {
+      require(offset <= size() && bytes <= size() - offset, "nothing is read beyond the file");
+      return content.substr(offset, bytes);
+    }
+  } file;
+  file.content = input;
+  return check_image_is_whole(file, "It") && check_image_tables(file, "It") && check_disk_layout(file, "It");
+}
+
 bool yaml(std::string_view input) {
   auto document = json_of_yaml(input, "The input");
   if (document) yaml_of_json(*document);
   return document.has_value();
 }
 
-const registration image_targets[] = {
-    {"simplestreams", simplestreams}, {"template", image_template}, {"qcow2", qcow2}, {"yaml", yaml}};
+const registration image_targets[] = {{"simplestreams", simplestreams},
+                                      {"template", image_template},
+                                      {"qcow2", qcow2},
+                                      {"disk_tables", disk_tables},
+                                      {"yaml", yaml}};
 
 } // namespace
 } // namespace troupe::fuzz

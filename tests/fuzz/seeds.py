@@ -104,6 +104,9 @@ SEEDS: dict[str, dict[str, bytes]] = {
         "deep-blocks": b"{% if 1 %}" * 10_000,
     },
     "qcow2": {"valid-2": qcow2_header(2), "valid-3": qcow2_header(3)},
+    "disk_tables": {f"valid-{name}": start.ljust(2048, b"\0") for name, start in (
+        ("qcow2", b"QFI\xfb\0\0\0\3"), ("vdi", bytes(64) + b"\x7f\x10\xda\xbe"), ("mbr", bytes(510) + b"\x55\xaa"),
+        ("vmdk", b"KDMV".ljust(36, b"\0") + b"\1".ljust(64, b"\0") + b"createType"))},
     "yaml": {
         "valid": b"architecture: x86_64\ntemplates:\n  /etc/hosts:\n    when: [create, 'copy']\n    text: |\n      a\n    none: ~\n",
         "aliases": b"a: &x {b: c}\nd: {<<: *x}\n",

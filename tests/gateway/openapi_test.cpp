@@ -46,7 +46,7 @@ group group_of(const resource_kind& kind, schema_set& schemas) {
                  {"GET" + one, "Get the " + noun, "", name, scope + member + "entitlements"},
                  {"PUT" + one, "Update the " + noun, put, "done", scope + member + "If-Match"},
                  {"PATCH" + one, "Change fields of the " + noun, put, "done", scope + member + "If-Match"},
-                 {"DELETE" + one, "Delete the " + noun, "", "done", scope}};
+                 {"DELETE" + one, "Delete the " + noun, "", "done", kind.type == "project" ? "force-deletion" : scope}};
   if (kind.renamable)
     out.entries.push_back(
         {"POST" + one, "Rename the " + noun, "Rename", kind.type == "project" ? "async" : "created", scope});

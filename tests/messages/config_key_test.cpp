@@ -41,7 +41,8 @@ TEST_CASE("valid, empty and user keys are accepted, and so is the off value of a
 }
 
 TEST_CASE("a config error names the key, the cause and the valid form") {
-  CHECK(widget_error("colour", "red") == error{fault::invalid, "Unknown configuration key of a widget: colour"});
+  CHECK(widget_error("colour", "red") ==
+        error{fault::invalid, "Unknown configuration key of a widget: colour: did you mean \"color\"?"});
   CHECK(widget_error("color", "blue") ==
         error{fault::invalid, "Invalid value for \"color\": it must be one of: red green"});
   CHECK(widget_error("count", "11") ==

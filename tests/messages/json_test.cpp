@@ -129,14 +129,15 @@ TEST_CASE("Requests about instances have LXD's fields") {
                                        "refresh",
                                        "project",
                                        "allow_inconsistent",
-                                       "override_snapshot_profiles"});
+                                       "override_snapshot_profiles"},
+                                      {"conversion_options", "source_disk_size"});
   check_names<schema::UpdateInstance>(
       {"architecture", "config", "devices", "ephemeral", "profiles", "restore", "stateful", "description"},
       {"restore_disk_volumes_mode"});
   check_names<schema::ChangeInstanceState>({"action", "timeout", "force", "stateful"});
   check_names<schema::RenameInstance>({"name", "migration", "live", "instance_only", "container_only", "target", "pool",
-                                       "project", "allow_inconsistent"},
-                                      {"stop_late"});
+                                       "project", "allow_inconsistent", "profiles"},
+                                      {"stop_late", "config", "devices", "override_snapshot_profiles"});
   check_names<schema::InstancePostTarget>({"certificate", "operation", "secrets"});
   check_names<schema::ExecInstance>({"command", "wait-for-websocket", "interactive", "environment", "width", "height",
                                      "record-output", "user", "group", "cwd"});
@@ -205,34 +206,15 @@ TEST_CASE("Operations and the server have LXD's fields") {
   // auth_user_name and auth_user_method are added by the REST layer.
   check_names<schema::Server>(
       {"api_extensions", "api_status", "api_version", "auth", "public", "auth_methods", "config", "environment"});
-  check_names<schema::Server::Environment>({"addresses",
-                                            "architectures",
-                                            "certificate",
-                                            "certificate_fingerprint",
-                                            "driver",
-                                            "driver_version",
-                                            "firewall",
-                                            "kernel",
-                                            "kernel_architecture",
-                                            "kernel_features",
-                                            "kernel_version",
-                                            "lxc_features",
-                                            "os_name",
-                                            "os_version",
-                                            "project",
-                                            "server",
-                                            "server_clustered",
-                                            "server_event_mode",
-                                            "server_name",
-                                            "server_pid",
-                                            "server_version",
-                                            "storage",
-                                            "storage_version",
-                                            "storage_supported_drivers",
-                                            "fips_mode",
-                                            "server_id",
-                                            "event_log_id"},
-                                           {"vm_accelerator"}); // Troupe's own
+  // clang-format off
+  check_names<schema::Server::Environment>(
+      {"addresses", "backup_metadata_version_range", "instance_types", "architectures", "certificate",
+       "certificate_fingerprint", "driver", "driver_version", "firewall", "kernel", "kernel_architecture",
+       "kernel_features", "kernel_version", "lxc_features", "os_name", "os_version", "project", "server",
+       "server_clustered", "server_event_mode", "server_name", "server_pid", "server_version", "storage",
+       "storage_version", "storage_supported_drivers", "fips_mode", "server_id", "event_log_id"},
+      {"vm_accelerator"}); // Troupe's own
+  // clang-format on
   check_names<schema::Server::StorageDriver>({"Name", "Version", "Remote"});
 }
 

@@ -67,7 +67,7 @@ backup_judge::backup_judge(const backup_layout& layout, std::vector<std::string>
     : layout_{&layout}, whole_{whole_limits(layout.has_disk), noun}, text_{"backup/" + names.front() + "/backup.yaml"},
       wanted_{layout.is_instance ? "backup/" + names.front() + "/backup.yaml" : ""} {
   for (size_t i = 0; i < names.size(); ++i)
-    trees_.push_back({"backup/" + std::move(names[i]), sinks[i], unpack_rules{of_each, noun}});
+    trees_.push_back({names[i] == whole_archive ? "" : "backup/" + names[i], sinks[i], unpack_rules{of_each, noun}});
 }
 
 backup_judge::tree* backup_judge::tree_of(std::string_view path) {
@@ -87,6 +87,7 @@ outcome<std::optional<entry_judge::verdict>> backup_judge::judge(const archive_e
   if (auto ok = whole_.count(entry); !ok) return tl::unexpected{ok.error()};
   auto path = whole_.normalise(archive_form::unified, entry.path);
   if (!path) return tl::unexpected{path.error()};
+  if (layout_ != nullptr && trees_.front().path.empty()) return into_volume(trees_.front(), *path, entry);
   if (*path == index_path || (*path == wanted_ && !wanted_.empty())) return take_text(std::move(*path), entry);
   if (!layout_) return std::nullopt;
   if (is_way(*path))
@@ -123,7 +124,7 @@ outcome<std::optional<entry_judge::verdict>> backup_judge::take_text(std::string
 outcome<std::optional<placement>> backup_judge::place(tree& to, archive_form form, std::string_view rest,
                                                       archive_entry_facts entry) const {
   std::string link;
-  if (entry.kind == entry_kind::hardlink) {
+  if (entry.kind == entry_kind::hardlink && !to.path.empty()) {
     auto target = whole_.normalise(archive_form::unified, entry.link);
     if (!target) return tl::unexpected{target.error()};
     if (!is_below(*target, to.path))

@@ -36,7 +36,7 @@ using reader = std::unique_ptr<archive, decltype(&archive_read_free)>;
 
 tl::unexpected<error> broken(archive* from) {
   const char* why = archive_error_string(from);
-  return fail(fault::invalid, std::string{"The archive of the image is broken: "} + (why ? why : "unknown format"));
+  return fail(fault::invalid, std::string{"The archive is broken: "} + (why ? why : "unknown format"));
 }
 
 outcome<void> open_reader(archive* from, tar_input& in) {
@@ -111,7 +111,7 @@ outcome<void> copy_data(archive* from, tree_sink& sink) {
     auto r = archive_read_data_block(from, &data, &size, &offset);
     if (r == ARCHIVE_EOF) return {};
     if (r != ARCHIVE_OK) return broken(from);
-    if (offset < 0) return fail(fault::invalid, "The archive of the image is broken: a negative offset");
+    if (offset < 0) return fail(fault::invalid, "The archive is broken: a negative offset");
     if (auto ok = sink.write(static_cast<uint64_t>(offset), static_cast<const char*>(data), size); !ok) return ok;
   }
 }

@@ -427,7 +427,7 @@ bool dir_driver::supports_nested_overlays() { return has_overlays(); }
 outcome<void> dir_driver::limit_volume(const volume_id& id, uint64_t bytes) {
   if (auto good = layout_.check(id); !good) return good;
   if (auto volume = layout_.path(id); is_disk(id, volume)) return grow_disk(id, volume, bytes);
-  if (!quotas_) return bytes == 0 ? outcome<void>{} : storage_driver::limit_volume(id, bytes);
+  if (!quotas_) return {}; // see warn_if_size_is_ignored
   auto volume = open_directory(layout_.path(id));
   if (!volume) return tl::unexpected{volume.error()};
   if (bytes > 0) // one from before the file system had quotas is none yet

@@ -541,13 +541,13 @@ class Api(Routes):
         """List the images."""
         return cast("list[m.Image]", await self._send("GET", "/1.0/images", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_images(self, body: m.ImagesPost | bytes | None = None, *, idempotency_key: str | None = None, filename: str | None = None, fingerprint: str | None = None, properties: str | None = None, public: bool | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> Started:
+    async def post_images(self, body: m.ImagesPost | bytes | None = None, *, idempotency_key: str | None = None, filename: str | None = None, fingerprint: str | None = None, profiles: str | None = None, properties: str | None = None, public: bool | None = None, secret: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> Started:
         """Download, publish or upload an image."""
-        return cast("Started", await self._send("POST", "/1.0/images", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-LXD-filename": filename, "X-LXD-fingerprint": fingerprint, "X-LXD-properties": properties, "X-LXD-public": public, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("Started", await self._send("POST", "/1.0/images", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-LXD-filename": filename, "X-LXD-fingerprint": fingerprint, "X-LXD-profiles": profiles, "X-LXD-properties": properties, "X-LXD-public": public, "X-LXD-secret": secret, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_images(self, body: m.ImagesPost | bytes | None = None, *, idempotency_key: str | None = None, filename: str | None = None, fingerprint: str | None = None, properties: str | None = None, public: bool | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_images(self, body: m.ImagesPost | bytes | None = None, *, idempotency_key: str | None = None, filename: str | None = None, fingerprint: str | None = None, profiles: str | None = None, properties: str | None = None, public: bool | None = None, secret: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
         """Download, publish or upload an image."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/images", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-LXD-filename": filename, "X-LXD-fingerprint": fingerprint, "X-LXD-properties": properties, "X-LXD-public": public, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/images", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-LXD-filename": filename, "X-LXD-fingerprint": fingerprint, "X-LXD-profiles": profiles, "X-LXD-properties": properties, "X-LXD-public": public, "X-LXD-secret": secret, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
     async def get_images_aliases(self, *, project: str | None = None, recursion: int | None = 1) -> list[m.ImageAliasEntry]:
         """List the image aliases."""
@@ -661,13 +661,13 @@ class Api(Routes):
         """Change the state of all instances."""
         return cast("Started", await self._send("PUT", "/1.0/instances", body, {"project": project}, {}))
 
-    async def delete_instance(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> Started:
+    async def delete_instance(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None, project: str | None = None, trash: bool | None = None) -> Started:
         """Delete an instance."""
-        return cast("Started", await self._send("DELETE", f"/1.0/instances/{part(name)}", None, {"project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("DELETE", f"/1.0/instances/{part(name)}", None, {"force": force, "project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_instance(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> m.OperationPlan:
+    async def plan_delete_instance(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None, project: str | None = None, trash: bool | None = None) -> m.OperationPlan:
         """Delete an instance."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/instances/{part(name)}", None, {"plan": True, "project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/instances/{part(name)}", None, {"plan": True, "force": force, "project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_instance(self, name: str, *, with_access_entitlements: str | None = None, project: str | None = None, recursion: int | None = None) -> m.Instance:
         """Get an instance."""
@@ -737,9 +737,9 @@ class Api(Routes):
         """Clear the console log."""
         return cast("m.Empty", await self._send("DELETE", f"/1.0/instances/{part(name)}/console", None, {"project": project}, {"X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def get_instance_console(self, name: str, *, project: str | None = None) -> bytes:
+    async def get_instance_console(self, name: str, *, type: str | None = None, project: str | None = None) -> bytes:
         """Download the console log."""
-        return cast("bytes", await self._send("GET", f"/1.0/instances/{part(name)}/console", None, {"project": project}, {}))
+        return cast("bytes", await self._send("GET", f"/1.0/instances/{part(name)}/console", None, {"type": type, "project": project}, {}))
 
     async def post_instance_console(self, name: str, body: m.InstanceConsole | None = None, *, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Attach to the console."""
@@ -1309,9 +1309,9 @@ class Api(Routes):
         """Attach to a running command."""
         return cast("Started", await self._send("POST", f"/1.0/operations/{part(id)}/attach", None, {"project": project}, {}))
 
-    async def get_operation_wait(self, id: str, *, project: str | None = None, timeout: int | None = None) -> m.Operation:
+    async def get_operation_wait(self, id: str, *, project: str | None = None, secret: str | None = None, timeout: int | None = None) -> m.Operation:
         """Wait for an operation to finish."""
-        return cast("m.Operation", await self._send("GET", f"/1.0/operations/{part(id)}/wait", None, {"project": project, "timeout": timeout}, {}))
+        return cast("m.Operation", await self._send("GET", f"/1.0/operations/{part(id)}/wait", None, {"project": project, "secret": secret, "timeout": timeout}, {}))
 
     def open_operation_websocket(self, id: str, *, secret: str | None = None) -> Stream:
         """Open a websocket of an operation."""
@@ -1429,13 +1429,13 @@ class Api(Routes):
         """Create one project."""
         return cast("m.OperationPlan", await self._send("POST", "/1.0/projects", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_project(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def delete_project(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None) -> m.Empty:
         """Delete the project."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/projects/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/projects/{part(name)}", None, {"force": force}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_project(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_delete_project(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None) -> m.OperationPlan:
         """Delete the project."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/projects/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/projects/{part(name)}", None, {"plan": True, "force": force}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_project(self, name: str, *, with_access_entitlements: str | None = None) -> m.ProjectResource:
         """Get the project."""

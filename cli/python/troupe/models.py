@@ -64,6 +64,7 @@ BackupsPost = TypedDict("BackupsPost", {
     "instance_only": bool,
     "name": str,
     "optimized_storage": bool,
+    "version": int,
 }, total=False)
 CatalogEntry = TypedDict("CatalogEntry", {
     "aliases": list[str],
@@ -659,6 +660,7 @@ InstanceSource = TypedDict("InstanceSource", {
     "base-image": str,
     "certificate": str,
     "container_only": bool,
+    "conversion_options": list[str],
     "fingerprint": str,
     "instance_only": bool,
     "live": bool,
@@ -673,6 +675,7 @@ InstanceSource = TypedDict("InstanceSource", {
     "secrets": dict[str, str],
     "server": str,
     "source": str,
+    "source_disk_size": int,
     "type": str,
 }, total=False)
 InstanceState = TypedDict("InstanceState", {
@@ -1278,6 +1281,8 @@ ProjectsPost = TypedDict("ProjectsPost", {
     "config": dict[str, str],
     "description": str,
     "name": str,
+    "network": str,
+    "storage": str,
 }, total=False)
 RebalancePlan = TypedDict("RebalancePlan", {
     "imbalance_after": float,
@@ -1321,12 +1326,16 @@ Rename = TypedDict("Rename", {
 }, total=False)
 RenameInstance = TypedDict("RenameInstance", {
     "allow_inconsistent": bool,
+    "config": dict[str, str],
     "container_only": bool,
+    "devices": dict[str, dict[str, str]],
     "instance_only": bool,
     "live": bool,
     "migration": bool,
     "name": str,
+    "override_snapshot_profiles": bool,
     "pool": str,
+    "profiles": list[str] | None,
     "project": str,
     "stop_late": bool,
     "target": dict[str, Any] | None,
@@ -1390,6 +1399,7 @@ Server = TypedDict("Server", {
 ServerEnvironment = TypedDict("ServerEnvironment", {
     "addresses": list[str],
     "architectures": list[str],
+    "backup_metadata_version_range": list[int],
     "certificate": str,
     "certificate_fingerprint": str,
     "driver": str,
@@ -1397,6 +1407,7 @@ ServerEnvironment = TypedDict("ServerEnvironment", {
     "event_log_id": str,
     "fips_mode": bool,
     "firewall": str,
+    "instance_types": list[str],
     "kernel": str,
     "kernel_architecture": str,
     "kernel_features": dict[str, str],
@@ -1674,6 +1685,7 @@ VolumeBackupsPost = TypedDict("VolumeBackupsPost", {
     "expires_at": str,
     "name": str,
     "optimized_storage": bool,
+    "version": int,
     "volume_only": bool,
 }, total=False)
 VolumePost = TypedDict("VolumePost", {

@@ -49,7 +49,8 @@ TEST_CASE("A typo is invalid, what LXD knows and we do not build is unsupported"
   CHECK(config("limits.max_bus_ports", "1") == fault::unsupported);
   CHECK(check_instance_config({{"limits.max_bus_ports", "1"}}).error().message ==
         "Config key \"limits.max_bus_ports\" is not supported: it is a VM option that is not implemented yet");
-  CHECK(check_instance_config({{"limit.cpu", "1"}}).error().message == "Unknown configuration key: limit.cpu");
+  CHECK(check_instance_config({{"limit.cpu", "1"}}).error().message ==
+        "Unknown configuration key: limit.cpu: did you mean \"limits.cpu\"?");
 }
 
 TEST_CASE("Values are judged by the type of their key") {

@@ -132,7 +132,7 @@ TEST_CASE("Nics: each kind has options of its own") {
   CHECK(device(nic({{"network", "br0"}, {"parent", "br0"}})) == fault::invalid);
   CHECK(device(nic({{"nictype", "bridged"}})) == fault::invalid);
   CHECK(device(nic({{"nictype", "macvlan"}})) == fault::invalid);
-  CHECK(device(nic({{"nictype", "routed"}})) == fault::invalid);
+  CHECK_FALSE(device(nic({{"nictype", "routed"}})));
   CHECK(device(nic({{"nictype", "p2p"}, {"ipv4.routes", "10.0.0.1/24"}})) == fault::invalid); // host bits
   CHECK(device(nic({{"nictype", "macvlan"}, {"parent", "eth0"}, {"limits.max", "1Mbit"}})) == fault::invalid);
   CHECK(device(nic({{"network", "br0"}, {"limits.max", "1Mbit"}, {"limits.egress", "1Mbit"}})) == fault::invalid);

@@ -38,7 +38,8 @@ const std::vector<rule>& rules() {
       {restricted_config,
        {},
        {{{"security.privileged", "true"}}, {}},
-       "A privileged container is not allowed in project \"PROJECT\" (restricted.containers.privilege=unprivileged)"},
+       "A privileged container is not allowed in project \"PROJECT\" (restricted.containers.privilege=unprivileged). "
+       "Privileged containers are forbidden there"},
       {restricted_config,
        {},
        {{}, {{"eth1", {{"type", "nic"}, {"nictype", "p2p"}}}}},

@@ -227,9 +227,10 @@ TEST_CASE("raw.idmap names what the project may name") {
   auto mapped = [&](const char* value) { return allowed(some, with_key("raw.idmap", value)); };
   CHECK_FALSE(allowed(restricted, with_key("raw.idmap", "uid 1000 1000")));
   CHECK(mapped("uid 1000 1000"));
+  CHECK(mapped("uid 1000 0"));
   CHECK(mapped("uid 2000-2010 500-510\nboth 2001 2001"));
   for (auto value : {"both 1000 1000", "gid 1000 1000", "uid 1001 1000", "uid 1999-2001 500-502", "uid 2010-2011 1-2",
-                     "uid 1000 1000\nuid 0 7", "uid 1000 0"})
+                     "uid 1000 1000\nuid 0 7", "uid 0 0"})
     CHECK_FALSE(mapped(value));
 }
 

@@ -10,10 +10,10 @@ const std::string nul{"a\0b", 3};
 } // namespace
 
 TEST_CASE("Instance names are host name labels that start with a letter") {
-  for (auto& name :
-       {std::string{"c"}, std::string{"C1"}, std::string{"a-b"}, std::string{"a--b"}, std::string(63, 'x')})
+  for (auto& name : {std::string{"c"}, std::string{"C1"}, std::string{"1c"}, std::string{"a-b"}, std::string{"a--b"},
+                     std::string(63, 'x')})
     CHECK(check_instance_name(name));
-  for (auto& name : {std::string{}, std::string{"1c"}, std::string{"-c"}, std::string{"c-"}, std::string{"a.b"},
+  for (auto& name : {std::string{}, std::string{"12"}, std::string{"-c"}, std::string{"c-"}, std::string{"a.b"},
                      std::string{"a_b"}, std::string{"a b"}, std::string{"a/b"}, std::string{".."}, std::string{"ä"},
                      std::string{"a\n"}, nul, std::string(64, 'x')}) {
     INFO(name);

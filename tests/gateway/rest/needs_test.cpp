@@ -11,7 +11,7 @@ using namespace troupe;
 TEST_CASE("every route is open to who has some right, but for these") {
   const std::set<std::string> closed{"/internal/cluster",         "/internal/recover", "/1.0/sinks",
                                      "/1.0/events/subscriptions", "/1.0/backup-jobs",  "/1.0/replication-jobs",
-                                     "/internal/takeover"};
+                                     "/internal/takeover",        "/internal/ready"};
   for (auto& row : routes()) {
     if (row.who == access::open) continue;
     CAPTURE(row.method, row.pattern);
