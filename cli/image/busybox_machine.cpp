@@ -2,6 +2,7 @@
 #include "cli/base/progress.hpp"
 #include "cli/base/tar_file.hpp"
 #include "cli/image/boot_disk.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -146,6 +147,10 @@ outcome<std::string> fetch(const kitchen& in, const std::string& kernel) {
   fs::permissions(in.folder, fs::perms{0711}); // apt downloads as its own user
   fs::permissions(folder, fs::perms{0777});
   std::vector<std::string> words{"env", "-C", folder, "apt-get", "download", kernel};
+  auto depends = TRY(run_tool(in, {"apt-cache", "depends", kernel}, "apt"));
+  for (const char* part : {"linux-base", "linux-binary", "linux-modules"}) // from Debian 14 on
+    if (auto name = part + kernel.substr(sizeof "linux-image" - 1); depends.find(name) != std::string::npos)
+      words.push_back(name);
   words.insert(words.end(), std::begin(loaders), std::end(loaders));
   if (auto done = run_tool(in, std::move(words), "apt"); !done) return done;
   for (auto& package : fs::directory_iterator{folder})
@@ -234,6 +239,7 @@ outcome<image_files> cook_busybox_machine(const kitchen& in) {
   in.shown.step("creating a disk");
   auto version = kernel->substr(std::string{"linux-image-"}.size());
   auto image = *unpacked + "/boot/vmlinuz-" + version, initrd = in.folder + "/initrd";
+  if (!fs::exists(image)) image = *unpacked + "/usr/lib/modules/" + version + "/vmlinuz";
   struct stat facts {};
   if (::stat(image.c_str(), &facts) != 0) return fail_errno(errno, "The package " + *kernel + " has no kernel");
   auto found = module_files(in, *unpacked, version);
