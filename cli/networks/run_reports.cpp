@@ -1,3 +1,4 @@
+#include "cli/list/findings.hpp"
 #include "cli/list/output.hpp"
 #include "cli/list/text.hpp"
 #include "cli/networks/runs.hpp"
@@ -11,13 +12,6 @@ namespace troupe {
 using nlohmann::json;
 
 namespace {
-
-/// Prints `value` if --format asks for JSON or YAML; false if the caller prints text.
-bool print_as_data(const invocation& call, const json& value) {
-  auto& format = call.text("--format");
-  if (format != "text") std::cout << (format == "json" ? to_json_text(value) + '\n' : to_yaml(value));
-  return format != "text";
-}
 
 std::string match_text(const json& match) {
   auto out = "rule " + std::to_string(match.value("index", 0) + 1) + " of ACL " + text_of(match, "acl");
@@ -41,23 +35,6 @@ void print_decision_step(const json& step) {
             << '\n';
   for (size_t i = 1; i < matches.size(); ++i)
     std::cout << "    also matches " << printable(match_text(matches[i])) << '\n';
-}
-
-void print_findings(const json& findings) {
-  std::string subject;
-  for (auto& finding : findings) {
-    if (auto next = text_of(finding, "subject"); next != subject) {
-      std::cout << (subject.empty() ? "" : "\n")
-                << printable(next == "/1.0" ? "server" : next.substr(std::min(next.size(), sizeof "/1.0"))) << '\n';
-      subject = next;
-    }
-    auto status = text_of(finding, "status");
-    status.resize(sizeof "warning", ' ');
-    std::cout << "  " << status << printable(text_of(finding, "check") + ": " + text_of(finding, "message")) << '\n';
-    for (auto& fix : finding.value("fix", std::vector<std::string>{}))
-      std::cout << "          fix: " << printable(fix) << '\n';
-  }
-  if (findings.empty()) std::cout << "There are no managed networks\n";
 }
 
 } // namespace
@@ -108,9 +85,8 @@ outcome<void> run_network_doctor(const invocation& call) {
   auto findings = TRY(
       on.at.get(found.name.empty() ? on.url("/1.0/network-doctor", "network=" + percent_encoded(call.text("--network")))
                                    : on.url("/1.0/instances/" + percent_encoded(found.name) + "/network-doctor")));
-  if (!print_as_data(call, findings)) print_findings(findings);
-  call.exit_code =
-      std::any_of(findings.begin(), findings.end(), [](auto& one) { return text_of(one, "status") == "error"; });
+  report_findings(call, findings);
+  if (findings.empty() && call.text("--format") == "text") std::cout << "There are no managed networks\n";
   return {};
 }
 

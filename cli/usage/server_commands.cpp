@@ -3,6 +3,7 @@
 #include "cli/audit/runs.hpp"
 #include "cli/auth/runs.hpp"
 #include "cli/bus/runs.hpp"
+#include "cli/doctor/doctor.hpp"
 #include "cli/events/runs.hpp"
 #include "cli/init/runs.hpp"
 #include "cli/instances/runs.hpp"
@@ -231,6 +232,15 @@ constexpr argument trust_add_arguments[] = {
     {"--projects", text, "projects of a restricted client (comma-separated)"},
 };
 
+constexpr argument host_doctor_arguments[] = {
+    {"--self-test", flag, "also launch, connect, snapshot and restore a container and a VM, in a scratch project"},
+    {"--image", text, "container image of the self-test, or none (default: BusyBox, built on this host)"},
+    {"--vm-image", text, "VM image of the self-test, or none (default: BusyBox on Debian, otherwise ubuntu:24.04)"},
+    {"--report", flag, "write an archive without secrets for a bug report"},
+    {"FILE", positional, "with --report: the archive (default: troupe-report-TIME.tar.gz)"},
+    {"-f,--format", text, "text, json or yaml", "text", "text json yaml"},
+};
+
 constexpr argument audit_arguments[] = {
     {"--each", flag, "print one line per finding instead of per check, also on a terminal"},
     {"-f,--format", text, "table, compact, csv, json or yaml; json and yaml include waived findings", "table",
@@ -374,6 +384,8 @@ constexpr command table[] = {
      run_mapping_group_add, "", here},
     {"auth identity-provider-group group remove", "Remove a group from the mapping of an identity provider group",
      mapping_group_arguments, run_mapping_group_remove, "", here},
+    {"doctor", "Check this host, and show how to fix each finding", host_doctor_arguments, run_doctor,
+     "The exit code is 1 if a check reports an error.", here},
     {"audit", "Check the server for insecure settings", audit_arguments, run_audit, "", here},
     {"sink list", "List event sinks with their lag and last error", list_arguments, run_sink_list, "", here},
     {"sink show", "Show a sink and its state", sink_arguments, run_sink_show, "", here},
