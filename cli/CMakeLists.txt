@@ -17,7 +17,7 @@ foreach(lib capnp-rpc capnp kj-tls kj-async kj yaml-cpp)
   list(APPEND static_libraries ${${lib}_static})
 endforeach()
 add_executable(troupe main_troupe.cpp)
-target_link_libraries(troupe PRIVATE troupe_cli troupe_base troupe_client troupe_messages ${static_libraries})
+target_link_libraries(troupe PRIVATE troupe_cli troupe_base troupe_client troupe_messages troupe_glibc_compat ${static_libraries})
 target_link_options(troupe PRIVATE -Wl,--as-needed)
 
 # Static, because it runs on any Linux. It takes the library's file, and so only what it calls of that.

@@ -21,6 +21,4 @@ target_link_libraries(trouped_main PUBLIC troupe_gateway)
 troupe_compile_fast(trouped_main)
 troupe_prelude(trouped_main actors)
 add_executable(trouped)
-target_link_libraries(trouped PRIVATE trouped_main)
-# The loader reads every relocation at each start: packed they are 30 KB instead of 520.
-target_link_options(trouped PRIVATE $<$<CONFIG:Release>:-Wl,-z,pack-relative-relocs>)
+target_link_libraries(trouped PRIVATE trouped_main troupe_glibc_compat)

@@ -89,6 +89,7 @@ class RealHostTest(unittest.TestCase):
             (payload / "build" / directory).mkdir(parents=True, exist_ok=True)
         shutil.copy(BIN / "isolation_probe", payload / "build/bin")
         run("strip", "-o", payload / "build/trouped_with_faults", BIN / "trouped_with_faults")
+        run("patchelf", "--set-rpath", "/usr/lib/troupe/lib", payload / "build/trouped_with_faults")
         for image in KEPT.glob(f"busybox@{(BIN / 'troupe').stat().st_mtime_ns}"):
             shutil.copy(image, payload / "build/test-images/busybox")
 

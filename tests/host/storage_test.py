@@ -39,6 +39,16 @@ class StableHost(ZfsCases, WithStorage):
     """Debian 12's own ZFS is 2.1, which has no idmapped mounts."""
 
     variant = "zfs"
+    disks = 1
+
+    def test_a_reboot_with_an_encrypted_dataset(self):
+        self.host.run("""head -c 32 /dev/urandom >/root/key; modprobe zfs
+            zpool create -m none -O encryption=on -O keyformat=raw -O keylocation=file:///root/key safe /dev/vdc
+            troupe storage create safe zfs source=safe/troupe; troupe image build busybox; troupe launch busybox kept -s safe
+            troupe exec kept -- sh -c 'echo orders >/root/file'""")
+        self.addCleanup(self.host.run, "troupe delete -f kept; troupe image delete busybox; troupe storage delete safe; zpool destroy safe")
+        self.host.reboot()
+        self.assertEqual(self.host.run("troupe wait kept running --timeout 300; troupe exec kept cat /root/file"), "orders")
 
     def test_shifted_ids(self):
         self.run_cases(storage_cases="ShiftedOnZfs")

@@ -1,6 +1,7 @@
 #include "backends/sink/module/http_sink.hpp"
 
 #include "backends/sink/sink_config.hpp"
+#include "backends/web/module/curl_protocols.hpp"
 #include "messages/release.hpp"
 
 #include <algorithm>
@@ -96,7 +97,7 @@ CURL* http_sink::prepared() {
   CURL* made = curl_easy_init();
   if (!made) return nullptr;
   curl_easy_setopt(made, CURLOPT_URL, url_.c_str());
-  curl_easy_setopt(made, CURLOPT_PROTOCOLS_STR, "http,https");
+  allow_web_protocols(made, true);
   curl_easy_setopt(made, CURLOPT_FOLLOWLOCATION, 0L); // where events go is what the user said, not what a server says
   curl_easy_setopt(made, CURLOPT_PROXY, "");
   curl_easy_setopt(made, CURLOPT_NOSIGNAL, 1L);

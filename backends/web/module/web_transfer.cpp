@@ -1,3 +1,4 @@
+#include "backends/web/module/curl_protocols.hpp"
 #include "backends/web/module/entry.hpp"
 #include "backends/web/module/proxy_exemptions.hpp"
 #include "backends/web/public_address.hpp"
@@ -32,6 +33,7 @@ struct exchange {
   bool begun = false;
   uint64_t came = 0;
   uint64_t sent = 0;
+  size_t header_bytes = 0;
   std::optional<error> refused = {}; // by us
 
   bool is_wanted() const { return what.any_status || (reply.status >= 200 && reply.status < 300); }
@@ -48,6 +50,17 @@ void read_range(web_reply& reply) {
   reply.total = std::strtoull(range.data() + slash + 1, nullptr, 10);
 }
 
+// A status line begins another response, after that of a proxy or a "100 Continue".
+size_t on_header_line(const char* data, size_t /*one*/, size_t size, exchange* of) {
+  std::string_view line{data, size};
+  if (line.starts_with("HTTP/") && !of->begun) of->reply.headers.clear();
+  of->header_bytes += size;
+  if (auto colon = line.find(':');
+      colon != std::string_view::npos && !of->begun && of->header_bytes <= header_bytes_max)
+    of->reply.headers.emplace(lower(line.substr(0, colon)), trimmed(line.substr(colon + 1), " \t\r\n"));
+  return size;
+}
+
 void read_head(exchange& of) {
   long status = 0;
   curl_off_t length = 0;
@@ -55,13 +68,6 @@ void read_head(exchange& of) {
   curl_easy_getinfo(of.curl, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
   of.reply.status = static_cast<int>(status);
   of.reply.total = length > 0 ? static_cast<uint64_t>(length) : 0;
-  size_t bytes = 0;
-  for (curl_header* each = nullptr; (each = curl_easy_nextheader(of.curl, CURLH_HEADER, -1, each));) {
-    std::string name = lower(each->name), value{each->value};
-    bytes += name.size() + value.size();
-    if (bytes > header_bytes_max) break;
-    of.reply.headers.emplace(std::move(name), std::move(value));
-  }
   read_range(of.reply);
 }
 
@@ -225,7 +231,7 @@ void prepare(exchange& of, curl_slist* headers, char* problem) {
   auto* to = of.curl;
   auto& what = of.what;
   curl_easy_setopt(to, CURLOPT_URL, of.reply.url.c_str());
-  curl_easy_setopt(to, CURLOPT_PROTOCOLS_STR, what.plain_http ? "https,http" : "https");
+  allow_web_protocols(to, what.plain_http);
   curl_easy_setopt(to, CURLOPT_FOLLOWLOCATION, 0L); // each step is judged
   curl_easy_setopt(to, CURLOPT_NOSIGNAL, 1L);
   curl_easy_setopt(to, CURLOPT_CONNECTTIMEOUT_MS, connect_ms_max);
@@ -235,6 +241,8 @@ void prepare(exchange& of, curl_slist* headers, char* problem) {
   curl_easy_setopt(to, CURLOPT_USERAGENT, ("troupe/" + release_version()).c_str());
   curl_easy_setopt(to, CURLOPT_ERRORBUFFER, problem);
   curl_easy_setopt(to, CURLOPT_HTTPHEADER, headers);
+  curl_easy_setopt(to, CURLOPT_HEADERFUNCTION, on_header_line);
+  curl_easy_setopt(to, CURLOPT_HEADERDATA, &of);
   curl_easy_setopt(to, CURLOPT_WRITEFUNCTION, on_bytes);
   curl_easy_setopt(to, CURLOPT_WRITEDATA, &of);
   curl_easy_setopt(to, CURLOPT_OPENSOCKETFUNCTION, on_socket);
