@@ -24,7 +24,7 @@ outcome<void> check_device_for(const device_ref& it, schema::InstanceType type, 
     return it.unsupported(std::string{kind->kind} +
                           " is not supported for virtual machines: " + std::string{kind->refused_for_vms});
   if (vm && !is_root(it.config)) TRY(it.forbid({"propagation"}, "is for containers only"));
-  if (!vm) TRY(it.forbid({"boot.priority", "io.bus", "io.cache", "io.threads"}, "is for virtual machines only"));
+  if (!vm) TRY(it.forbid({"io.bus", "io.cache", "io.threads"}, "is for virtual machines only"));
   return device_type_of(it.config).validate_for(it, type, effective);
 }
 

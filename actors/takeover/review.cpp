@@ -132,7 +132,7 @@ private:
     pool["stored"] = found;
   }
 
-  // LXD ignores a size that it cannot enforce, and Troupe refuses it.
+  // LXD has not enforced this size, so the volume may be larger.
   void drop_root_size(const std::string& title, json& instance) {
     for (auto& [name, device] : instance["expanded_devices"].items()) {
       if (device.value("type", "") != "disk" || device.value("path", "") != "/" || device.erase("size") == 0) continue;

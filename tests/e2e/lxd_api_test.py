@@ -65,7 +65,7 @@ class Requests(Api, DaemonTest):
             self.assertRegex(self.daemon.troupe(*words, check=False).stderr, f'(?i)did you mean "?{wanted}')
 
     def test_a_name_that_starts_with_a_digit_is_in_dns(self):
-        self.daemon.troupe("launch", "busybox", "3d")
+        self.daemon.troupe("launch", "busybox", "3d", "-d", "eth0,boot.priority=1")  # which a container ignores
         self.addCleanup(self.daemon.delete, "3d")
         address = self.daemon.address("3d")
         eventually(lambda: address in self.daemon.exec("3d", "nslookup", "3d.lxd", check=False).stdout, "its name")
