@@ -1,5 +1,6 @@
 #include "actors/config/instance_nics.hpp"
 
+#include "actors/config/cloud_init_id.hpp"
 #include "actors/config/cloud_seed.hpp"
 #include "actors/config/device_options.hpp"
 #include "actors/records/names.hpp"
@@ -285,7 +286,7 @@ void settle_volatile(const std::string& name, config_map& own_config, const expa
     }
   }
   settle_names(own_config, effective);
-  own_config["volatile.cloud-init.instance-id"] = cloud_init_id(name, own_config, effective);
+  update_cloud_init_id(own_config, cloud_init_id(name, own_config, effective));
 }
 
 } // namespace troupe

@@ -1,3 +1,4 @@
+#include "actors/config/cloud_init_id.hpp"
 #include "actors/config/config_keys.hpp"
 #include "actors/config/id_exceptions.hpp"
 #include "actors/config/instance_nics.hpp"
@@ -12,6 +13,7 @@
 #include "actors/instances/recorded_idmap.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/architecture.hpp"
+#include "actors/records/job_records.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
@@ -81,6 +83,7 @@ spec_change read_change(const instance_data& me, schema::InstanceSpec::Reader is
     if (key.starts_with("volatile.") ||
         (has_word("image.vm_layout image.vm_serials", key) && put.getRestore().size() == 0))
       config.try_emplace(key, value);
+  if (own.contains(replica_job_key)) keep_cloud_init_id(config, to_map(put.getConfig())); // that of its source
   if (put.getRestore().size() > 0) record_disk_idmap(config, get(to_map(put.getConfig()), disk_idmap_key));
   out.wanted = {me.project, me.name, me.type, to_vector(profiles), std::move(config), std::move(devices), me.id()};
   return out;

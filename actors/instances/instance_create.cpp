@@ -1,4 +1,5 @@
 #include "actors/instances/instance_create.hpp"
+#include "actors/config/cloud_init_id.hpp"
 #include "actors/config/id_exceptions.hpp"
 #include "actors/config/instance_nics.hpp"
 #include "actors/config/instance_types.hpp"
@@ -193,6 +194,7 @@ config_map config_of(schema::CreateInstance::Reader post, const admitted_instanc
     config[qemu::generation_key] = sent[qemu::generation_key];
   if (!from.image.fingerprint.empty()) config["volatile.apply_template"] = "create";
   if (from.from || (from.comes && !from.live)) config["volatile.apply_template"] = "copy";
+  if (from.comes) keep_cloud_init_id(config, to_map(post.getConfig())); // a client that copies does not send it
   settle_volatile(it.wanted().name, config, with_ports(it.records, it.effective));
   return config;
 }

@@ -1,5 +1,7 @@
 #include "actors/instances/instance_import.hpp"
 
+#include "actors/config/cloud_init_id.hpp"
+#include "actors/config/instance_nics.hpp"
 #include "actors/instances/arrivals.hpp"
 #include "actors/instances/instance_copy.hpp"
 #include "actors/instances/instances.hpp"
@@ -8,6 +10,7 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/network_records.hpp"
 #include "actors/records/trash_records.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "actors/storage/pools.hpp"
@@ -185,6 +188,17 @@ spec_record with_identity_of_backup(const spec_record& record, const backup_desc
   return with_config(record, config);
 }
 
+spec_record with_cloud_init_id(const snapshot& records, const spec_record& record, const import_backup& request) {
+  auto config = config_in(record),
+       former = request.found ? request.found->own : config_in(request.index->what.instance);
+  record.read([&](schema::InstanceSpec::Reader spec) {
+    if (config["volatile.uuid"] == former["volatile.uuid"] && view(spec.getName()) == request.index->name)
+      keep_cloud_init_id(config, former);
+    settle_volatile(text(spec.getName()), config, with_ports(records, expand(records, spec)));
+  });
+  return with_config(record, config);
+}
+
 // Adds what a request to create an instance cannot say: its age, its saved state and its volume's notes.
 spec_record complete_record(saga& plan, const services& with, const snapshot& records, const import_backup& request,
                             const taken_things& taken, const volume_notes& notes) {
@@ -200,6 +214,7 @@ spec_record complete_record(saga& plan, const services& with, const snapshot& re
   record = with_notes(record, notes);
   if (!request.found) record = with_recorded_idmap(record, get(request.index->idmaps, ""));
   if (!request.found) record = with_identity_of_backup(record, request.index->what, taken);
+  record = with_cloud_init_id(records, record, request);
   at->value = std::string{record.bytes()};
   return record;
 }

@@ -1,5 +1,6 @@
 #include "actors/jobs/replicator.hpp"
 
+#include "actors/config/cloud_init_id.hpp"
 #include "actors/jobs/job_selection.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/leases.hpp"
@@ -204,12 +205,13 @@ bool replicator::is_covered_by_cluster(const source_instance& of) const {
          (root && !holder_of(records, own_member(records), std::string{get(*root, "pool")}).empty());
 }
 
-// Within one cluster the replica needs MAC addresses of its own.
+// Within one cluster the replica needs MAC addresses of its own, which cloud-init must configure.
 nlohmann::json replicator::settings_of(const source_instance& of) const {
   auto config = of.shown.value("config", config_map{});
   std::erase_if(config, [&](auto& entry) {
-    bool is_kept = entry.first == "volatile.base_image" || entry.first == "volatile.cloud-init.instance-id" ||
-                   (entry.first.ends_with(".hwaddr") && !source_.is_own_cluster());
+    bool is_kept =
+        entry.first == "volatile.base_image" ||
+        ((entry.first.ends_with(".hwaddr") || entry.first == cloud_init_id_key) && !source_.is_own_cluster());
     return entry.first == failed_over_key || entry.first == replica_creation_key ||
            (entry.first.starts_with("volatile.") && !is_kept);
   });

@@ -29,7 +29,7 @@ constexpr const char* trees[] = {"profiles", "config", "devices"};
 
 // The first two mark a VM of LXD or Incus.
 constexpr std::string_view read_volatile_keys =
-    "volatile.vsock_id volatile.vm.* volatile.uuid volatile.machine_type.id";
+    "volatile.vsock_id volatile.vm.* volatile.uuid volatile.cloud-init.instance-id volatile.machine_type.id";
 
 // What LXD called them until 4.4, and what Incus calls them.
 struct renamed_key {

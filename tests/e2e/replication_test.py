@@ -78,6 +78,20 @@ class Replication(Pair):
         self.assertIn("another instance of that name", self.far.troupe("replication-job", "failover", "standby", check=False).stderr)
         self.assertEqual((self.read(name), self.volume_file(self.far, "same").read_text()), ("first", "first"))
 
+    def test_the_cloud_init_id_lasts_through_a_failover_and_a_backup(self):
+        name, archive = self.stopped("seeded"), self.far.home / "seeded.tar.gz"
+        def known_as(daemon):
+            return daemon.get(f"/1.0/instances/{name}")["config"]["volatile.cloud-init.instance-id"]
+        self.job("seeded-*")
+        self.replicate()
+        self.near.lxc("config", "set", name, "cloud-init.user-data=#cloud-config")
+        self.fail_over()
+        for words in (("export", name, archive), ("delete", name), ("import", archive), ("config", "set", name, "limits.memory=99MiB"), ("start", name)):
+            self.far.lxc(*words)
+        self.assertEqual(known_as(self.far), known_as(self.near))
+        self.far.lxc("config", "unset", name, "cloud-init.user-data")
+        self.assertNotEqual(known_as(self.far), known_as(self.near))
+
     def test_two_volumes_are_not_merged(self):
         self.near.lxc("storage", "create", "fast", "dir")
         for pool in ("default", "fast"):

@@ -180,7 +180,7 @@ class FurnishedServer(unittest.TestCase):
             return sorted(json.dumps([each.get(field) or None for field in fields], sort_keys=True) for each in cls.query(path))
         out = {instance: (cls.inside(instance, DESCRIBE), cls.address_of(instance)) for instance in cls.running}
         for each in cls.query("/1.0/instances?recursion=2&all-projects=true"):
-            config = {key: value for key, value in each["config"].items() if not key.startswith(("volatile.", "image.vm_")) or key == "volatile.uuid"}
+            config = {key: value for key, value in each["config"].items() if not key.startswith(("volatile.", "image.vm_")) or key in ("volatile.uuid", "volatile.cloud-init.instance-id")}
             out["instance", each["project"], each["name"]] = (each["status"], config, each["devices"], each["profiles"], [s["name"] for s in each["snapshots"] or []])
         for project in ("default", "two"):
             out["profiles", project] = listed(f"/1.0/profiles?recursion=1&project={project}", "name", "config", "devices")
