@@ -9,13 +9,15 @@
 namespace troupe {
 namespace {
 
-/// Its volumes are no replicas any more, so that no run overwrites them.
-outcome<void> release_volumes(job_run& run, const std::string& project, const device_map& devices) {
+/// Without a `job`, its volumes are no replicas any more, so that no run overwrites them.
+outcome<void> mark_volumes(job_run& run, const std::string& project, const spec_record& replica,
+                           const std::string& job) {
+  auto devices = replica.read([&](auto s) { return expand(run.with.db.read(), s).devices; });
   for (auto& entry : devices) {
     if (!is_custom_disk(entry.second)) continue;
     auto where = place_of(run.with.db.read(), *run.head_in(project), std::string{get(entry.second, "pool")},
                           std::string{split(get(entry.second, "source"), '/').front()});
-    TRY(set_replica_volume_key(run, where, replica_job_key, ""));
+    TRY(set_replica_volume_key(run, where, replica_job_key, job));
   }
   return {};
 }
@@ -23,7 +25,7 @@ outcome<void> release_volumes(job_run& run, const std::string& project, const de
 outcome<void> promote_replica(job_run& run, const std::string& project, const std::string& name) {
   auto spec = own_instance(run.with.db.read(), in_project(project, name));
   if (!spec) return fail(fault::not_found, "Instance not found");
-  TRY(release_volumes(run, project, spec->read([&](auto s) { return expand(run.with.db.read(), s).devices; })));
+  TRY(mark_volumes(run, project, *spec, ""));
   auto config = config_in(*spec);
   bool starts = get(config, replica_status_key) != "Stopped";
   for (auto* key : {replica_job_key, replica_status_key, replica_creation_key, start_protection}) config.erase(key);
@@ -32,9 +34,19 @@ outcome<void> promote_replica(job_run& run, const std::string& project, const st
   if (!starts) return {};
   auto start = change_to(project, "start");
   start.head = run.head_in(project);
-  return run.perform(role::instances, letter_to_instance{{project, name}, start}).map_error([](const error& why) {
-    return error{why.code, "It has failed over, but did not start: " + why.message};
-  });
+  return run.perform(role::instances, letter_to_instance{{project, name}, start});
+}
+
+/// Makes it the replica `before` again, unless it has run since.
+outcome<void> demote_replica(job_run& run, const to_instance& replica, const spec_record& before) {
+  auto has_run = [&] {
+    return before.read([&](auto s) { return shown_status_of(run.with.db.read(), s); }).read([](auto s) {
+      return s.getLastUsedAt() > 0 || s.getMonitor() > 0;
+    });
+  };
+  if (!has_run()) TRY(set_replica_config(run, before, config_in(before))); // which prevents a start
+  if (has_run()) return fail(fault::wrong_state, "it has run here");
+  return mark_volumes(run, replica.project, before, run.job.name);
 }
 
 std::vector<to_instance> replicas_of(const job_run& run, const std::string& patterns, bool also_promoted = false) {
@@ -113,6 +125,23 @@ struct ready_replica {
   bool is_source_protected;
 };
 
+/// An instance that does not start here runs on its source again, unless it shares a volume with another of `all`.
+outcome<void> promote_or_return(job_run& run, std::optional<replicator>& source, const ready_replica& one,
+                                const std::vector<ready_replica>& all) {
+  auto before = own_instance(run.with.db.read(), in_project(one.replica.project, one.replica.name));
+  auto done = promote_replica(run, one.replica.project, one.replica.name);
+  if (done || !before) return done;
+  bool shares = std::ranges::any_of(
+      all, [&](auto& other) { return &other != &one && !check_not_separated(run, one.replica, {other.replica}); });
+  if (one.stopped_source == nullptr || shares)
+    return fail(done.error().code, "It has failed over, but did not start: " + done.error().message);
+  auto back =
+      demote_replica(run, one.replica, *before).and_then([&] { return source->hand_back(*one.stopped_source); });
+  return fail(done.error().code,
+              "It did not start here: " + done.error().message +
+                  (back ? "; it is back on the source" : "; it cannot return to the source: " + back.error().message));
+}
+
 } // namespace
 
 outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePost>& request) {
@@ -161,8 +190,9 @@ outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePos
   while (std::erase_if(ready, must_stay) > 0) continue;
   auto results = nlohmann::json::array();
   std::vector<std::string> promoted;
-  for (auto& [replica, stopped_source, is_source_protected] : ready) {
-    auto done = promote_replica(run, replica.project, replica.name);
+  for (const auto& one : ready) {
+    const auto& [replica, stopped_source, is_source_protected] = one;
+    auto done = promote_or_return(run, work, one, ready);
     run.note("Instance " + in_project(replica.project, replica.name), done);
     auto spec = own_instance(run.with.db.read(), in_project(replica.project, replica.name));
     if (!done || !spec) continue;

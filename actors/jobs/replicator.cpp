@@ -1,15 +1,18 @@
 #include "actors/jobs/replicator.hpp"
 
 #include "actors/config/cloud_init_id.hpp"
+#include "actors/config/volume_content.hpp"
 #include "actors/jobs/job_selection.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/storage/volumes.hpp"
 #include "messages/json_read.hpp"
 #include "messages/percent.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
@@ -27,6 +30,35 @@ outcome<void> update_replica(job_run& run, const std::string& project, const std
   auto body = TRY(message_from<schema::UpdateInstance>(put));
   envelope<schema::UpdateInstance> request{body, run.head_in(project)};
   return run.perform(role::instances, letter_to_instance{{project, name}, request});
+}
+
+// Of two disks or volumes. `usual`: what counts without a size.
+bool is_larger(const config_map& one, const config_map& other, uint64_t usual) {
+  auto bytes = [&](const config_map& of) {
+    return get(of, "size").empty() ? usual : parse_size(get(of, "size")).value_or(0);
+  };
+  return bytes(one) > bytes(other);
+}
+
+/// The root disk among `devices` with the size that it has on the source, if that is larger.
+device_map enlarged_root(device_map devices, const source_instance& of) {
+  auto theirs = of.expanded_devices();
+  const auto* source = root_disk(theirs);
+  auto usual = of.shown.value("type", "") == "container" ? UINT64_MAX : parse_size(usual_disk_size).value_or(0);
+  std::erase_if(devices, [&](auto& one) {
+    return source == nullptr || !is_root(one.second) || !is_larger(*source, one.second, usual);
+  });
+  for (auto& [name, root] : devices) root["size"] = get(*source, "size");
+  return devices;
+}
+
+// A refresh keeps the replica's size, into which the new data may not fit.
+outcome<void> grow_replica(job_run& run, const spec_record& replica, const source_instance& of) {
+  auto devices = enlarged_root(replica.read([&](auto s) { return expand(run.with.db.read(), s).devices; }), of);
+  if (devices.empty()) return {};
+  devices.merge(replica.read([](auto s) { return to_map(s.getDevices()); }));
+  auto grown = changed(replica, [&](schema::InstanceSpec::Builder s) { fill(s.initDevices(count(devices)), devices); });
+  return set_replica_config(run, grown, config_in(replica));
 }
 
 } // namespace
@@ -121,6 +153,7 @@ outcome<void> replicator::replicate(const source_instance& of, const std::string
   TRY(check_replicas(of));
   for (auto& volume : volumes_of(of)) TRY(pull_volume(of.project, volume));
   TRY(check_instance(of)); // the volumes may have taken hours
+  if (auto now = own_instance(run_.with.db.read(), key)) TRY(grow_replica(run_, *now, of));
   auto body = settings_of(of);
   bool awaits_failover = !of.runs() && get(had, replica_status_key) == stopped_by_failover;
   body["config"][replica_status_key] = awaits_failover ? stopped_by_failover : status;
@@ -223,9 +256,12 @@ nlohmann::json replicator::settings_of(const source_instance& of) const {
     for (auto& [name, device] : of.expanded_devices())
       if (is_root(device) || (is_custom_disk(device) && !source_.is_own_cluster()))
         (devices[name] = device)["pool"] = pool;
+  auto profiles = of.shown.value("profiles", std::vector<std::string>{}); // which may have another size here
+  auto here = expand(run_.with.db.read(), of.project, profiles, {}, devices).devices;
+  for (auto& [name, root] : enlarged_root(here, of)) devices[name] = root;
   return {{"architecture", of.shown.value("architecture", "")},
           {"description", of.shown.value("description", "")},
-          {"profiles", of.shown.value("profiles", std::vector<std::string>{})},
+          {"profiles", profiles},
           {"config", config},
           {"devices", devices}};
 }
@@ -283,6 +319,13 @@ outcome<void> replicator::pull_volume(const std::string& project, const replicat
   std::erase_if(config, [](auto& entry) { return entry.first.starts_with("volatile."); });
   config[replica_job_key] = run_.job.name;
   config[replica_origin_key] = origin;
+  auto usual = before && is_disk(content_of(*before)) ? parse_size(usual_disk_size).value_or(0) : UINT64_MAX;
+  if (before && content_of(*before) != "iso" && is_larger(config, config_in(*before), usual)) {
+    auto size =
+        TRY(message_from<schema::VolumePut>({{"config", config_map{{"size", std::string{get(config, "size")}}}}}));
+    TRY(run_.perform(role::pools,
+                     update_volume{volume.replica.pool, volume.replica.name, "", {size, run_.head_in(project)}, true}));
+  }
   nlohmann::json post{{"name", volume.replica.name},
                       {"type", "custom"},
                       {"content_type", shown.value("content_type", "")},

@@ -92,6 +92,34 @@ class Replication(Pair):
         self.far.lxc("config", "unset", name, "cloud-init.user-data")
         self.assertNotEqual(known_as(self.far), known_as(self.near))
 
+    def test_replicas_grow_with_their_sources(self):
+        name, vm = self.stopped("grown-c"), self.name("grown-v")
+        self.attach_new_volume(name, "grown", "first")
+        self.near.lxc("init", "--empty", "--vm", vm, "-d", "root,size=8MiB")
+        self.job("grown-*")
+        for mib in (8, 24):
+            self.near.lxc("config", "device", "set", vm, "root", f"size={mib}MiB")
+            self.near.lxc("storage", "volume", "set", "default", "grown", f"size={mib}MiB")
+            self.volume_file(self.near, "grown").write_bytes(os.urandom(mib << 19))
+            self.replicate()
+        self.assertEqual((self.far.dir / "storage-pools/default/virtual-machines" / vm / "root.img").stat().st_size, 24 << 20)
+        self.assertEqual(sha256(self.volume_file(self.far, "grown")), sha256(self.volume_file(self.near, "grown")))
+
+    def test_an_instance_that_cannot_start_on_the_standby_returns(self):
+        name = self.stopped("back")
+        self.attach_new_volume(name, "back", "first")
+        self.near.turn("start", name)
+        self.job("back-*")
+        self.replicate()
+        self.far.lxc("profile", "device", "add", "default", "gone", "unix-char", "source=/dev/missing")
+        said = self.far.troupe("replication-job", "failover", "standby", check=False).stderr
+        self.far.lxc("profile", "device", "remove", "default", "gone")
+        self.assertIn("back on the source", said)
+        self.assertIn("protect", self.far.lxc("start", name, check=False).stderr)
+        self.near.exec(name, "sh", "-c", "printf second >/data/new")
+        self.fail_over()
+        self.assertEqual(self.far.exec(name, "cat", "/data/new").stdout, "second")
+
     def test_two_volumes_are_not_merged(self):
         self.near.lxc("storage", "create", "fast", "dir")
         for pool in ("default", "fast"):
