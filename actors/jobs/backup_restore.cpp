@@ -1,7 +1,9 @@
 #include "actors/jobs/backups.hpp"
 #include "actors/storage/volume_import.hpp"
+#include "actors/storage/volume_plans.hpp"
 #include "backends/backup/stored_volume.hpp"
 #include "backends/image/bounded_yaml.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -34,6 +36,24 @@ outcome<import_volume_backup> volume_import_of(const job_run& run, const stored_
                               .file = std::make_shared<const unique_fd>(),
                               .index = std::make_shared<const volume_index>(described),
                               .source = source_in_repository(run, index)};
+}
+
+/// Overrides that keep a restored copy from writing to the volumes and host directories of its original.
+device_map read_only_disks(const snapshot& records, const import_backup& request) {
+  auto devices = request.index->what.instance.read([&](auto s) {
+    return expand(records, request.head->project, to_vector(s.getProfiles()), {}, to_map(s.getDevices())).devices;
+  });
+  device_map out;
+  for (const auto& [name, disk] : devices) {
+    if (get(disk, "type") != "disk" || is_true(get(disk, "readonly"))) continue;
+    std::string source{get(disk, "source")};
+    if (is_custom_disk(disk)
+            ? !check_volume_unused(records, place_of(records, *request.head, std::string{get(disk, "pool")},
+                                                     source.substr(0, source.find('/'))))
+            : source.starts_with('/') || source.starts_with("ceph"))
+      out[name] = {{"readonly", "true"}};
+  }
+  return out;
 }
 
 outcome<std::string> path_in_backup(const stored_index& index, const std::string& path) {
@@ -98,6 +118,11 @@ outcome<void> restore_stored(job_run& run, const std::string& id, const message<
   auto request = TRY(instance_import_of(run, index, project));
   request.name = name;
   request.pool = pool;
+  if (project != index.project || (!name.empty() && name != request.index->name))
+    request.devices = read_only_disks(run.with.db.read(), request);
+  auto disks = nlohmann::json::array();
+  for (const auto& [disk, options] : request.devices) disks.push_back(disk);
+  run.context.metadata["read_only_disks"] = dump_json(disks);
   return run.perform(role::instances, request);
 }
 

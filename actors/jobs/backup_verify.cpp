@@ -16,7 +16,8 @@ constexpr std::chrono::milliseconds container_trial{5'000}, vm_boot_patience{600
 
 // What a guest needs to boot. Nothing here reaches the host, the network or another instance's volumes.
 constexpr std::string_view verification_keys =
-    "image. agent. environment. cloud-init. user. limits.memory limits.cpu limits.processes security.nesting "
+    "boot.mode boot.profile boot.emulation boot.machine_type image. agent. environment. cloud-init. user. "
+    "limits.memory limits.cpu limits.processes security.nesting "
     "security.privileged security.secureboot security.csm security.idmap.isolated security.idmap.size";
 
 backup_index isolated_index(const snapshot& records, const backup_index& index, const std::string& project,

@@ -73,6 +73,9 @@ outcome<void> run_backup_restore(const invocation& call) {
   auto done =
       TRY(do_task(chosen.on, stop, "Restoring " + call.text("WHAT"), "POST", chosen.url(backup, "/restore"), as));
   print_created_resources(done["metadata"]["created"]);
+  if (auto disks = listed(done["metadata"], "read_only_disks", ", "); !disks.empty())
+    std::cout << "These disks of the copy are read-only, because they lead to the original's volumes or host paths: "
+              << printable(disks) << '\n';
   std::cout << "Restored the backup of " << local_time(text_of(backup, "created_at"), time_detail::seconds) << '\n';
   return {};
 }

@@ -76,6 +76,20 @@ class Contents(JobTest):
     def furnish(cls):
         cls.daemon.lxc("storage", "create", "plain", "dir")
 
+    def test_a_restored_copy_cannot_write_to_the_volume_of_its_original(self):
+        file = self.volume("live") / "file"
+        name, copy = self.container("live"), self.name("live-old")
+        self.daemon.lxc("storage", "volume", "attach", "default", "live", name, "data", "/data")
+        file.write_text("now")
+        job = self.job("live")
+        job.run()
+        self.assertRegex(job.restore(name, copy).stdout, "read-only.*: data")
+        self.daemon.turn("start", copy)
+        self.assertIn("Read-only", self.daemon.exec(copy, "rm", "-f", "/data/file", check=False).stderr)
+        self.assertEqual(file.read_text(), "now")
+        self.daemon.delete(name)
+        self.assertNotIn("read-only", job.restore(name).stdout)
+
     def test_a_container_comes_back_with_equal_files_on_each_driver(self):
         names = {pool: self.container(f"on-{pool}", "-s", pool, "-c", "user.note=kept") for pool in ("default", "plain")}
         for name in names.values():
