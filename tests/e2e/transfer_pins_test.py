@@ -295,6 +295,15 @@ class Pins(Pulls, Pair):
         self.lxc("copy", f"far:{name}", f"near:{name}", "--refresh")
         self.assertEqual(differences(tree_of(self.near, name), tree_of(self.far, name)), [])
 
+    def test_an_imported_file_does_not_inherit_a_default_acl(self):
+        name, archive = self.stopped("acl"), self.near.home / "acl.tar.gz"
+        with root_of(self.near, name, writable=True) as root:
+            os.setxattr(root / "root", "system.posix_acl_default", ACL)
+        self.near.lxc("export", name, archive)
+        self.far.lxc("import", archive)
+        with root_of(self.far, name) as root:
+            self.assertEqual((os.getxattr(root / "root", "system.posix_acl_default"), os.listxattr(root / "root/file")), (ACL, []))
+
     def test_overlay_marks_of_a_guest_travel_and_our_own_do_not(self):
         name, restored = self.small("marks"), self.name("restored")
         with root_of(self.near, name) as root:

@@ -21,6 +21,7 @@ namespace {
 constexpr size_t early_write_out = 256 << 10; // bytes; smaller files wait for the final sync
 
 constexpr size_t hole_block = 4096;
+constexpr const char* default_acl = "system.posix_acl_default";
 
 bool is_zero(const char* data, size_t size) { return data[0] == 0 && std::memcmp(data, data + 1, size - 1) == 0; }
 
@@ -74,7 +75,8 @@ outcome<void> disk_sink::set_xattrs_in(int parent, const std::string& path, cons
 outcome<void> disk_sink::settle(int fd, const std::string& path, const attributes& attrs) {
   if (fchown(fd, attrs.uid, attrs.gid) != 0) return failed("set the owner of", path);
   if (fchmod(fd, attrs.mode) != 0) return failed("set the mode of", path);
-  return set_xattrs(path, attrs, [fd](const std::string& name, const std::string& value) {
+  return set_xattrs(path, attrs, [&](const std::string& name, const std::string& value) {
+    if (name == default_acl && fd != file_.get()) return default_acls_.emplace_back(path, value), 0;
     return fsetxattr(fd, name.c_str(), value.data(), value.size(), 0);
   });
 }
@@ -231,6 +233,11 @@ outcome<void> disk_sink::end_file(const attributes& attrs) {
 }
 
 outcome<void> disk_sink::finish() {
+  for (const auto& [path, acl] : default_acls_) {
+    auto directory = TRY(open_beneath(path));
+    if (fsetxattr(directory.get(), default_acl, acl.data(), acl.size(), 0) != 0)
+      return failed("set the default ACL of", path);
+  }
   for (const auto& [path, modified] : times_) {
     auto fd = open_beneath(path);
     const timespec times[] = {modified, modified};

@@ -46,6 +46,7 @@ private:
   unique_fd parent_; // of the last entry: entries come in runs
   std::string parent_path_;
   std::vector<std::pair<std::string, timespec>> times_; // of directories: set at the end, filling them changes them
+  std::vector<std::pair<std::string, std::string>> default_acls_; // the same: new entries would inherit them
   unique_fd file_;
   std::string file_path_;
   uint64_t file_size_ = 0;
