@@ -20,8 +20,9 @@ using json = nlohmann::json;
 using entry_check = std::function<outcome<void>(const config_map& one_entry)>;
 
 // Without these, a guest or a tenant could do more than before.
-constexpr std::string_view restricting_keys = "security.syscalls.deny* security.sev* security.selinux.* "
-                                              "security.acls* limits.instances limits.disk* restricted";
+constexpr std::string_view restricting_keys =
+    "security.syscalls.deny* security.sev* security.selinux.* "
+    "security.acls* limits.instances limits.disk* restricted restricted.storage-pools.access";
 
 std::string title_of_entry(const char* noun, const json& entry) {
   auto project = entry.value("project", "default");
@@ -71,7 +72,10 @@ private:
     auto& config = all_["server"]["config"];
     for (auto before = config; auto& [key, value] : before.items()) {
       auto good = value.is_string() ? check_server_config({{key, value}}) : outcome<void>{};
-      if (!value.is_string() || key == "core.trust_password")
+      if (matches_key("authorization.scriptlet openfga.*", key))
+        blocks("Server",
+               "Troupe does not enforce " + key + "; unset it first, and restrict the clients in another way");
+      else if (!value.is_string() || key == "core.trust_password")
         differs("Server", key + " cannot be read, and must be set again");
       else if (matches_key("storage.images_volume storage.backups_volume", key))
         differs("Server", key + " is not set; its volume stays as a custom volume, and images are copied out of it");
@@ -160,6 +164,9 @@ private:
     if (loses_size) drop_root_size(title, instance);
     for (auto& taken : instance["snapshots"]) {
       review_settings("", taken);
+      if (auto good = check_devices(taken["devices"].is_object() ? taken["devices"].get<device_map>() : device_map{});
+          !good)
+        blocks(title, "its snapshot " + taken.value("name", "") + ": " + good.error().message);
       if (loses_size) drop_root_size("", taken);
       if (std::exchange(taken["stateful"], false) == true)
         differs(title, "its snapshot " + taken.value("name", "") + " is kept without its saved memory");

@@ -230,7 +230,11 @@ class TakeoverCases(FurnishedServer):
         refused = self.takeover("--dry-run", check=False)
         self.assertEqual(refused.returncode, 1)
         self.assertRegex(refused.stdout, f'(?s)behave differently.*{self.clone}.*user.lxd.nvidia.require.cuda.*prevent the takeover.*{self.clone}.*"ib"')
+        snapshots = f"/1.0/instances/{self.clone}/snapshots"
+        self.lxc("query", "--wait", "-X", "POST", snapshots, "-d", '{"name": "with-ib"}')
         self.lxc("config", "device", "remove", self.clone, "ib")
+        self.assertRegex(self.takeover("--dry-run", check=False).stdout, '(?s)prevent the takeover.*with-ib.*"ib"')
+        self.lxc("query", "--wait", "-X", "DELETE", f"{snapshots}/with-ib")
         self.lxc("config", "unset", self.clone, "nvidia.require.cuda")
         self.assertNotIn("These", self.takeover("--dry-run").stdout)
         self.assertFalse(self.is_troupe())

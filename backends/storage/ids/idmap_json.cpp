@@ -29,6 +29,10 @@ outcome<std::string> kernel_map_of(std::vector<id_extent> map) {
   if (map.size() > idmap_extents_max) return bad_idmap("it has too many entries");
   for (auto side : {&id_extent::host, &id_extent::inside}) {
     std::ranges::sort(map, {}, side);
+    auto same = [](auto& one, auto& next) {
+      return std::tie(one.inside, one.host, one.count) == std::tie(next.inside, next.host, next.count);
+    };
+    map.erase(std::unique(map.begin(), map.end(), same), map.end()); // LXD records an entry "both" of raw.idmap twice
     auto overlap = [&](auto& one, auto& next) { return one.*side + one.count > next.*side; };
     if (std::ranges::adjacent_find(map, overlap) != map.end()) return bad_idmap("it maps an ID twice");
   }

@@ -354,10 +354,11 @@ TEST_CASE("ID maps are read and written as LXD does", "[ids]") {
   CHECK(idmap_json(maps_at(7, 9)) == R"([{"Isuid":true,"Isgid":false,"Hostid":7,"Nsid":0,"Maprange":9},)"
                                      R"({"Isuid":false,"Isgid":true,"Hostid":7,"Nsid":0,"Maprange":9}])");
   for (auto none : {"", "[]", "null"}) CHECK(must(parse_idmap_json(none)).uids.empty());
+  CHECK(must(parse_idmap_json('[' + whole + ',' + whole + ']')).uids == maps.uids); // as LXD records raw.idmap
   const std::string invalid[] = {"1",
                                  "[",
                                  R"({"Isuid":true})",
-                                 whole + ',' + whole,
+                                 whole + ',' + entry(R"("Hostid":1,"Nsid":5,"Maprange":1)"),
                                  R"({"Isuid":true,"Hostid":1,"Nsid":0,"Maprange":1})",
                                  entry(R"("Hostid":-1,"Nsid":0,"Maprange":1)"),
                                  entry(R"("Hostid":1,"Nsid":1,"Maprange":1)"),
