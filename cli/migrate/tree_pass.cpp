@@ -5,6 +5,9 @@
 
 #include <endian.h>
 #include <filesystem>
+#include <linux/magic.h>
+#include <set>
+#include <sys/vfs.h>
 
 namespace troupe {
 namespace {
@@ -128,12 +131,23 @@ private:
     return to_.tell(syncing::request::entry, path, [&](auto& out) { syncing::put_entry(out, it); });
   }
 
+  // A write through a mapping changes a file's times only if its page is clean. Those of a tmpfs never are.
+  outcome<void> clean_pages(dev_t device) {
+    if (!cleaned_.insert(device).second) return {};
+    auto directory = TRY(open_path(".", O_RDONLY | O_DIRECTORY));
+    struct statfs system {};
+    if (fstatfs(directory.get(), &system) != 0 || system.f_type == TMPFS_MAGIC || syncfs(directory.get()) != 0)
+      untimed_.insert(device);
+    return {};
+  }
+
   outcome<void> copy_directory(const waiting_directory& directory) {
     auto there = TRY(take_listing(directory.path, directory.ticket));
     struct stat facts {};
     syncing::entry own;
     if (!TRY(enter(directory.path)) || !TRY(look_at(".", directory.path, facts, own)))
       return unstable_.push_back(directory.path), outcome<void>{};
+    TRY(clean_pages(facts.st_dev));
     auto itself = there.extract(".");
     auto changes = counted_.changed_files;
     std::error_code problem;
@@ -185,7 +199,8 @@ private:
                                                   [&, &first = first](auto& out) { out.text(first->second.first); });
     }
     // A program may restore the time of a file that it has changed, or write it through a mapping.
-    bool is_equal = there && there->entry == wanted, is_suspect = wanted.size > 0 && facts.st_ctime >= suspect_since_;
+    bool is_equal = there && there->entry == wanted,
+         is_suspect = wanted.size > 0 && (facts.st_ctime >= suspect_since_ || untimed_.contains(facts.st_dev));
     if (is_equal && !is_suspect) return {};
     ++counted_.changed_files;
     if (wanted.size > 0 && !TRY(copy_content(name, path, facts, !there))) return {};
@@ -219,6 +234,7 @@ private:
   std::map<source_inode, std::pair<std::string, uint64_t>> first_names_; // with the server's inode; 0: it is new
   std::map<uint64_t, source_inode> owners_;                              // of the server's inodes with several names
   std::vector<std::string> unstable_;
+  std::set<dev_t> cleaned_, untimed_; // the files of the latter are always compared
 };
 
 } // namespace

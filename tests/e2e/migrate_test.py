@@ -1,7 +1,9 @@
 """troupe-migrate with trees, LXC containers, disks and OVAs. migrate_vm_test.py has a running Debian."""
 
 import contextlib
+import ctypes
 import hashlib
+import mmap
 import os
 import pathlib
 import random
@@ -11,10 +13,11 @@ import stat
 import struct
 import tarfile
 import threading
+import time
 import unittest
 
 from identities import free_port
-from troupe_e2e import BIN, DaemonTest, run
+from troupe_e2e import BIN, DaemonTest, eventually, run
 from volume_tree import describe, differences, root_of, tree_of
 
 MIB = 1 << 20
@@ -180,6 +183,15 @@ class Migrate(DaemonTest):
         with root_of(self.daemon, self.name) as root:
             times = [{path.relative_to(top): path.lstat().st_mtime_ns for path in [top, *top.rglob("*")]} for top in (root, self.work)]
         self.assertEqual(*times)
+
+    def test_writes_through_a_mapping_are_copied(self):
+        (self.work / "db").write_bytes(bytes(8192))
+        with open(self.work / "db", "r+b") as file, mmap.mmap(file.fileno(), 0) as pages:
+            pages[:3] = b"old"
+            eventually(lambda: time.time() > os.fstat(file.fileno()).st_ctime + 2, "an age at which its times are trusted")
+            address = ctypes.addressof(ctypes.c_char.from_buffer(pages))
+            self.migrate(self.work, "--before-final", f"printf new | dd of=/proc/{os.getpid()}/mem bs=1 seek={address} conv=notrunc")
+        self.assertEqual(self.daemon.lxc_out("file", "pull", f"{self.name}/db", "-")[:3], "new")
 
     def test_the_instance_is_created_first(self):
         self.busybox_tree(self.work / "root")
