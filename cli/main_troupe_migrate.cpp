@@ -11,7 +11,7 @@ using kind = troupe::argument::kind;
 
 constexpr troupe::argument arguments[] = {
     {"SOURCE", kind::required_positional,
-     "/ for this host, a directory, lxc:NAME, a disk, a disk image, or an OVA or OVF file"},
+     "/ for this host, a directory, lxc:NAME, a disk, a disk image, or an OVA, OVF or VMX file"},
     {"INSTANCE", kind::required_positional, "name of the new instance, or REMOTE:NAME"},
     {"--token", kind::text, "trust token of the server, instead of a remote"},
     {"--vm", kind::flag, "turn this host into a VM instead of a container"},

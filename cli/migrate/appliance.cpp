@@ -1,3 +1,4 @@
+#include "cli/base/scratch_dir.hpp"
 #include "cli/migrate/source.hpp"
 #include "cli/migrate/xml.hpp"
 #include "messages/config_key.hpp"
@@ -13,6 +14,7 @@
 #include <archive_entry.h>
 #include <filesystem>
 #include <openssl/evp.h>
+#include <zlib.h>
 
 namespace troupe {
 namespace {
@@ -26,6 +28,20 @@ struct appliance_file {
 };
 using appliance_files = std::map<std::string, appliance_file>;
 
+// A file is also known by its last name, unless another has that.
+appliance_files relative_to_descriptor(const appliance_files& files) {
+  std::filesystem::path base = "/";
+  for (const auto& [name, file] : files)
+    if (lower(name).ends_with(".ovf") && name.find("._") == std::string::npos)
+      base = (base.root_path() / name).parent_path();
+  appliance_files out;
+  for (const auto& [name, file] : files)
+    if (auto path = base.root_path() / name; !path.filename().string().starts_with("._"))
+      out[path.lexically_relative(base)] = file;
+  for (const auto& [name, file] : files) out.try_emplace(std::filesystem::path{name}.filename(), file);
+  return out;
+}
+
 outcome<appliance_files> files_in_archive(const std::string& path) {
   std::unique_ptr<archive, int (*)(archive*)> tar{archive_read_new(), archive_read_free};
   archive_read_support_format_tar(tar.get());
@@ -37,11 +53,11 @@ outcome<appliance_files> files_in_archive(const std::string& path) {
     if (archive_entry_filetype(entry) != AE_IFREG || !archive_entry_pathname(entry)) continue;
     if (archive_entry_sparse_count(entry) > 0)
       return fail(fault::unsupported, path + " holds a sparse file; unpack it, and give its .ovf file");
-    out[std::filesystem::path{archive_entry_pathname(entry)}.filename()] = {
+    out[std::filesystem::path{archive_entry_pathname(entry)}.lexically_normal()] = {
         path, static_cast<uint64_t>(archive_filter_bytes(tar.get(), 0)),
         static_cast<uint64_t>(archive_entry_size(entry))};
   }
-  if (status == ARCHIVE_EOF) return out;
+  if (status == ARCHIVE_EOF) return relative_to_descriptor(out);
   auto* why = archive_error_string(tar.get());
   return fail(fault::invalid, path + " is not a complete, uncompressed tar archive: " + (why ? why : "it is damaged"));
 }
@@ -57,6 +73,19 @@ appliance_files files_beside(const std::filesystem::path& descriptor) {
   return out;
 }
 
+// No link is followed, and no name leads out of the directory.
+void add_files_in_subdirectories(appliance_files& files, const std::filesystem::path& directory,
+                                 const xml_element& envelope) {
+  for (const auto* reference : envelope.all("File"))
+    for (const auto& name :
+         {reference->attribute("href"), percent_decoded(reference->attribute("href")).value_or("")}) {
+      std::error_code missing;
+      if (auto path = directory / name;
+          !name.starts_with('/') && std::filesystem::canonical(path, missing) == path && is_regular_file(path))
+        files.try_emplace(name, appliance_file{path, 0, file_size(path)});
+    }
+}
+
 outcome<void> read_in_blocks(const appliance_file& file, const std::function<void(std::string_view)>& take) {
   auto opened = TRY(open_path(file.path, O_RDONLY));
   std::string block;
@@ -67,6 +96,25 @@ outcome<void> read_in_blocks(const appliance_file& file, const std::function<voi
     take(block);
   }
   return {};
+}
+
+// The file has no name afterwards: it lasts as long as it is open.
+outcome<block_source_ptr> gzipped_image_blocks(const appliance_file& file, const std::string& name) {
+  auto scratch = TRY(scratch_dir::make("disk"));
+  auto path = scratch.path() + "/disk";
+  auto packed = TRY(open_path(file.path, O_RDONLY)), plain = TRY(open_path(path, O_WRONLY | O_CREAT | O_EXCL));
+  lseek(packed.get(), static_cast<off_t>(file.offset), SEEK_SET);
+  std::unique_ptr<gzFile_s, int (*)(gzFile)> stream{gzdopen(packed.release(), "rb"), gzclose};
+  std::string block(1 << 20, '\0');
+  for (int size = 0; gzdirect(stream.get()) == 0 &&
+                     (size = gzread(stream.get(), block.data(), static_cast<unsigned>(block.size()))) > 0;)
+    TRY(write_all(plain.get(), {block.data(), static_cast<size_t>(size)},
+                  path + " (TMPDIR selects another directory)"));
+  int status = Z_OK;
+  gzerror(stream.get(), &status);
+  if (gzdirect(stream.get()) != 0) return image_blocks(file.path, file.offset, file.size); // it has been unpacked since
+  if (status != Z_OK) return fail(fault::corrupt, "The compressed disk " + name + " is truncated or damaged");
+  return image_blocks(path);
 }
 
 // Empty: there is none.
@@ -128,7 +176,10 @@ outcome<block_source_ptr> appliance_disk(const xml_element& envelope, const appl
   auto* disk = element_with(envelope, "Disk", "diskId", resource.substr(resource.rfind('/') + 1));
   if (!disk) return fail(fault::invalid, "The descriptor has no disk " + resource);
   if (disk->attribute("fileRef").empty()) {
-    auto size = TRY(bytes_of_quantity(disk->attribute("capacity"), disk->attribute("capacityAllocationUnits")));
+    auto capacity = disk->attribute("capacity");
+    if (const auto* property = element_with(envelope, "Property", "key", std::string{trimmed(capacity, "${}")}))
+      capacity = property->attribute("value");
+    auto size = TRY(bytes_of_quantity(capacity, disk->attribute("capacityAllocationUnits")));
     return file_blocks(TRY(open_path("/dev/zero", O_RDONLY)), "an empty disk", 0, size);
   }
   auto* reference = element_with(envelope, "File", "id", disk->attribute("fileRef"));
@@ -138,6 +189,7 @@ outcome<block_source_ptr> appliance_disk(const xml_element& envelope, const appl
   if (!files.contains(name)) name = percent_decoded(name).value_or(name); // it is a URL, which not all programs encode
   if (!files.contains(name)) return fail(fault::not_found, "The disk " + name + " is missing");
   auto& file = files.at(name);
+  if (reference != nullptr && reference->attribute("compression") == "gzip") return gzipped_image_blocks(file, name);
   auto blocks = TRY(image_blocks(file.path, file.offset, file.size));
   // A raw image does not record its size. Other formats do, and may have been repacked.
   auto declared = parse_number<uint64_t>(reference ? reference->attribute("size") : "").value_or(0);
@@ -147,7 +199,7 @@ outcome<block_source_ptr> appliance_disk(const xml_element& envelope, const appl
 
 outcome<void> take_hardware_item(migration_source& out, const xml_element& envelope, const appliance_files& files,
                                  const xml_element& item) {
-  enum resource_type { cpu = 3, memory = 4, nic = 10, disk = 17 };
+  enum resource_type { cpu = 3, memory = 4, nic = 10, cd = 15, dvd = 16, disk = 17 };
   auto quantity = item.text_of("VirtualQuantity"), units = item.text_of("AllocationUnits");
   auto type = parse_number<int>(item.text_of("ResourceType"));
   if (type == cpu) out.config["limits.cpu"] = quantity;
@@ -155,6 +207,9 @@ outcome<void> take_hardware_item(migration_source& out, const xml_element& envel
     out.config["limits.memory"] =
         std::to_string(TRY(bytes_of_quantity(quantity, units.empty() ? "MB" : units)) >> 20) + "MiB";
   if (type == nic) out.nics.push_back({"", lower(item.text_of("Address"))});
+  if (int kind = type.value_or(0); (kind == cd || kind == dvd) && !item.text_of("HostResource").empty())
+    out.notes.push_back("The CD " + item.text_of("HostResource") + " is not copied; import it as an ISO volume");
+  if (item.text_of("ResourceSubType") == "vmware.vtpm") out.notes.emplace_back("The TPM and its keys are not copied");
   if (type == disk)
     out.disks.emplace_back().blocks = TRY(appliance_disk(envelope, files, item.text_of("HostResource")));
   return {};
@@ -195,9 +250,25 @@ void take_firmware(migration_source& out, const xml_element& system) {
     out.config["boot.mode"] = vmware->attribute("value") == "efi" ? "uefi-nosecureboot" : "bios";
   for (auto* firmware : system.all("Firmware"))
     if (firmware->attribute("type").starts_with("EFI")) out.config["boot.mode"] = "uefi-nosecureboot";
+  for (const char* element : {"Config", "ExtraConfig"})
+    for (const auto* setting : system.all(element))
+      if (has_word("bootOptions.efiSecureBootEnabled uefi.secureBoot.enabled", setting->attribute("key")) &&
+          is_true(lower(setting->attribute("value"))) && get(out.config, "boot.mode") != "bios")
+        out.config["boot.mode"] = "uefi-secureboot";
+  if (get(out.config, "boot.mode").starts_with("uefi")) out.notes.emplace_back(uefi_variables_note);
   for (auto* os : system.all("OperatingSystemSection"))
-    if (lower(os->attribute("osType") + os->text_of("OSType")).starts_with("win"))
+    if (lower(os->attribute("osType") + os->text_of("OSType")).starts_with("win") ||
+        lower(os->text_of("Description")).find("windows") != std::string::npos)
       out.config["image.vm_devices"] = "emulated";
+}
+
+// VirtualBox has them only in its own section, without colons.
+void take_virtualbox_addresses(migration_source& out, const xml_element& system) {
+  auto adapters = system.all("Adapter");
+  std::erase_if(adapters, [](auto* one) { return one->attribute("enabled") != "true"; });
+  for (size_t i = 0; i < std::min(adapters.size(), out.nics.size()); ++i)
+    if (auto digits = lower(adapters[i]->attribute("MACAddress")); digits.size() == 12 && out.nics[i].hwaddr.empty())
+      for (size_t at = 0; at < digits.size(); at += 2) out.nics[i].hwaddr += (at > 0 ? ":" : "") + digits.substr(at, 2);
 }
 
 } // namespace
@@ -211,17 +282,24 @@ outcome<migration_source> describe_appliance(const std::string& path) {
   if (!envelope)
     return fail(fault::invalid, "The OVF descriptor of " + path + " is not valid XML: " + envelope.error().message);
   auto systems = envelope->all("VirtualSystem");
+  for (const auto* content : envelope->all("Content")) // OVF 0.9
+    if (content->attribute("type").ends_with("VirtualSystem_Type")) systems.push_back(content);
+  if (lower(path).ends_with(".ovf"))
+    add_files_in_subdirectories(files, std::filesystem::canonical(path).parent_path(), *envelope);
   if (systems.size() != 1)
     return fail(fault::unsupported, path + " describes " + std::to_string(systems.size()) + " VMs; export one");
   TRY(check_manifest(files));
   migration_source out{.is_live = false};
   auto hardware = systems[0]->all("VirtualHardwareSection");
+  for (const auto* section : systems[0]->all("Section"))
+    if (section->attribute("type").ends_with("VirtualHardwareSection_Type")) hardware.push_back(section);
   auto configuration = default_configuration(*envelope);
   if (!configuration.empty()) out.notes.push_back("The VM has the appliance's configuration \"" + configuration + '"');
   for (auto& item : hardware_items(hardware.empty() ? *systems[0] : *hardware[0], configuration))
     TRY(take_hardware_item(out, *envelope, files, item));
   if (out.disks.empty()) return fail(fault::invalid, path + " describes no disk");
   take_firmware(out, *systems[0]);
+  take_virtualbox_addresses(out, *systems[0]);
   return out;
 }
 

@@ -145,6 +145,11 @@ outcome<block_source_ptr> open_disk_image(const std::string& given, uint64_t off
   if (int number = files::sync::read_padded(file.get(), offset, head.data(), head.size()))
     return fail_errno(number, "Cannot read " + path);
   std::string format{disk_format_of(head)};
+  bool is_text = std::ranges::all_of(head.substr(0, size),
+                                     [](unsigned char c) { return std::isprint(c) != 0 || std::isspace(c) != 0; });
+  if (format == "raw" &&
+      ((is_text && size < 1 << 20) || head.substr(257, 5) == "ustar" || head.starts_with(std::string_view{"QED\0", 4})))
+    return fail(fault::invalid, path + " is truncated, or not a disk image in a supported format");
   if (format == "raw") return with_footer_if_vhd(file_blocks(std::move(file), path, offset, size), path);
   if (format.empty()) return fail(fault::invalid, "The disk in " + path + " is compressed; unpack it first");
   // A VMDK without a capacity of its own is a list of other files.

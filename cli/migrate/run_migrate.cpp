@@ -38,6 +38,7 @@ outcome<migration_source> describe_kind_of_source(const invocation& call) {
                 given + " is the directory of an LXC container; give it as lxc:" + fs::absolute(given).string());
   if (fs::is_directory(given)) return describe_directory(given);
   if (extension == ".ova" || extension == ".ovf") return describe_appliance(given);
+  if (extension == ".vmx") return describe_vmx(given);
   migration_source out{.is_live = fs::is_block_file(given)};
   out.disks.push_back(TRY(open_source_disk(given)));
   return out;

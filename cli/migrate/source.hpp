@@ -41,6 +41,9 @@ struct migration_source {
   bool is_live = true;            // it may change during the copy
 };
 
+inline constexpr const char* uefi_variables_note =
+    "The UEFI variables are not copied: boot entries, and own keys of Secure Boot";
+
 /// The host that this program runs on, with its CPUs, memory, NICs and firmware.
 outcome<migration_source> describe_host(bool as_vm); // host_source.cpp
 /// A tree, without the virtual and network file systems that are mounted in it.
@@ -50,6 +53,8 @@ outcome<migration_source> describe_lxc(const std::string& config, const std::str
 /// An OVA archive, or an OVF file with its disks beside it.
 outcome<migration_source> describe_appliance(const std::string& path); // appliance.cpp
 
+/// The .vmx file of a VMware VM, with its disks beside it.
+outcome<migration_source> describe_vmx(const std::string& path); // vmx_source.cpp
 /// A block device or an image file.
 outcome<source_disk> open_source_disk(const std::string& path); // host_source.cpp
 /// The boot.mode that the disk's partition table suggests. nullopt: it has none.

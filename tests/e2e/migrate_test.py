@@ -327,6 +327,50 @@ class Migrate(DaemonTest):
         self.assertIn('configuration "m"', self.migrate(descriptor).stdout)
         self.assertEqual(self.instance()["config"]["limits.cpu"], "3")
 
+    def kept_hardware(self):
+        found = self.instance()
+        return [found["config"].get(key) for key in ("limits.cpu", "limits.memory", "boot.mode", "image.vm_devices")] + [found["devices"]["eth0"]["hwaddr"]]
+
+    def test_an_old_appliance_with_a_gzipped_disk_in_a_directory(self):
+        raw = self.raw_disk()
+        files = write_ova(self.work / "old.ova", raw)
+        run("sh", "-ec", 'cd "$0"; rm vm.mf; mkdir disks; gzip <"disk 1.vmdk" >disks/1.gz; rm *.vmdk', files)
+        text = (files / "vm.ovf").read_text()
+        for old, new in (('disk 1.vmdk"', 'disks/1.gz" ovf:compression="gzip"'), ('capacity="2"', 'capacity="${spare}"'), ("00:50:56:AA:00:01", ""),
+                         ("<VirtualSystem", '<Content ovf:type="ovf:VirtualSystem_Type"'), ("<VirtualHardwareSection", '<Section ovf:type="ovf:VirtualHardwareSection_Type"'),
+                         ("</VirtualHardwareSection></VirtualSystem>", """<vmw:Config vmw:key="bootOptions.efiSecureBootEnabled" vmw:value="true"/>
+                          <Item><rasd:HostResource>ovf:/file/seed</rasd:HostResource><rasd:ResourceType>15</rasd:ResourceType></Item></Section>
+                          <OperatingSystemSection><Description>Microsoft Windows</Description></OperatingSystemSection>
+                          <Property ovf:key="spare" ovf:value="2"/><Adapter enabled="true" MACAddress="080027AB0001"/></Content>""")):
+            text = text.replace(old, new)
+        (files / "vm.ovf").write_text(text)
+        run("tar", "-cf", self.work / "old.ova", "-C", self.work, files.name)
+        for source in (files / "vm.ovf", self.work / "old.ova"):
+            self.assertRegex(self.migrate(source).stdout, "(?s)CD ovf:/file/seed.*UEFI variables")
+            self.assert_disk(raw.read_bytes())
+            self.assertEqual(self.kept_hardware(), ["2", "768MiB", "uefi-secureboot", "emulated", "08:00:27:ab:00:01"])
+            self.daemon.delete(self.name)
+            self.daemon.lxc("storage", "volume", "delete", "default", f"{self.name}-disk1")
+        os.truncate(files / "disks/1.gz", (files / "disks/1.gz").stat().st_size - 3)
+        self.assertIn("truncated", self.refusal(files / "vm.ovf"))
+        (files / "vm.ovf").write_text(text.replace("disks/1.gz", "../disk.raw"))
+        self.assertIn("is missing", self.refusal(files / "vm.ovf"))
+        self.assertIn("not a disk image", self.refusal((self.work / "old.ova").rename(self.work / "old.tar")))
+
+    def test_a_vmx_file(self):
+        raw, vmx = self.raw_disk(), self.work / "Web.VMX"
+        run("qemu-img", "convert", "-f", "raw", "-O", "vmdk", "-o", "subformat=twoGbMaxExtentSparse", raw, self.work / "web #1.vmdk")
+        text = """numvcpus = "2"\nmemSize="256"\nguestOS = "windows9-64"\nscsi0:0.present = "TRUE"\nscsi0:0.fileName = "web |231.vmdk"
+                  scsi0:1.present = "FALSE"\nscsi0:1.fileName = "gone.vmdk"\nide1:0.present = "true"\nide1:0.fileName = "tools.iso"
+                  ethernet0.present = "TRUE"\nethernet0.generatedAddress = "00:0C:29:00:00:01"\n"""
+        for more, wanted in (('scsi0:1.present = "TRUE"', "gone.vmdk"), ('checkpoint.vmState = "web.vmss"', "suspended")):
+            vmx.write_text(text + more)
+            self.assertIn(wanted, self.refusal(vmx))
+        vmx.write_text(text, encoding="utf-8-sig", newline="\r\n")
+        self.assertIn("tools.iso", self.migrate(vmx).stdout)
+        self.assert_disk(raw.read_bytes())
+        self.assertEqual(self.kept_hardware(), ["2", "256MiB", "bios", "emulated", "00:0c:29:00:00:01"])
+
     def test_a_mount_that_is_left_out_is_named(self):
         for name in ("lower1", "lower2", "merged", "memory"):
             (self.work / name).mkdir()
