@@ -43,7 +43,11 @@ def changed_commands() -> list[Command]:
 
 def build_prerequisites(commands: list[Command]) -> None:
     headers = {os.path.relpath(word, BUILD) + ".gch" for command in commands for word in command if word.endswith("cmake_pch.hxx")}
-    subprocess.run(["flock", "--close", BUILD, "ninja", "--quiet", "-C", BUILD, "generated_sources", *sorted(headers)], check=True)
+    direct = {header for header in headers if "test_backends" in header}  # before this one, ninja would build all helpers
+    subprocess.run(["flock", "--close", BUILD, "ninja", "--quiet", "-C", BUILD, "generated_sources", *sorted(headers - direct)], check=True)
+    for header in direct:
+        command = subprocess.check_output(["ninja", "-t", "commands", "-s", header], cwd=BUILD, text=True)
+        subprocess.run(["flock", "--close", ".", "sh", "-c", command], cwd=BUILD, check=True)
 
 
 def compiles_cleanly(command: Command, in_full: bool) -> bool:
