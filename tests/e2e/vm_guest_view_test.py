@@ -6,7 +6,7 @@ import unittest
 from machine_e2e import BOOT_SECONDS, MachineTest
 from troupe_e2e import eventually, run
 
-OLDER_TYPE, TYPE_KEY = "pc-q35-7.1", "volatile.machine_type.id"
+OLDER_TYPE = "pc-q35-7.1"
 
 
 class GuestView(MachineTest):
@@ -67,9 +67,9 @@ class GuestView(MachineTest):
         self.assertEqual(inside("cat /sys/class/dmi/id/product_version"), OLDER_TYPE)
         self.assertAlmostEqual(int(inside("date +%s")) - time.time(), 9 * 3600, delta=600)
         self.daemon.turn("stop", name, force=True)
-        self.daemon.lxc("config", "set", name, f"{TYPE_KEY}=pc-q35-1.0")
+        self.daemon.lxc("config", "set", name, "boot.machine_type=latest")
         self.daemon.turn("start", name)
-        eventually(lambda: "pc-q35-1.0" in str(self.daemon.get("/1.0/warnings?recursion=1")), "the warning")
+        eventually(lambda: OLDER_TYPE in str(self.daemon.get("/1.0/warnings?recursion=1")), "the warning")
 
     def test_a_nic_with_a_priority_boots_before_the_disk(self):
         name = self.create("pxe", "busybox-vm", "-d", "root,size.state=1GiB")
