@@ -46,6 +46,7 @@ outcome<void> demote_replica(job_run& run, const to_instance& replica, const spe
   };
   if (!has_run()) TRY(set_replica_config(run, before, config_in(before))); // which prevents a start
   if (has_run()) return fail(fault::wrong_state, "it has run here");
+  if (run.setting("source.address").empty()) return {}; // within a cluster, the volumes are the originals
   return mark_volumes(run, replica.project, before, run.job.name);
 }
 
