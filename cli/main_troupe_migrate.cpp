@@ -28,6 +28,8 @@ constexpr troupe::argument arguments[] = {
     {"--rootfs", kind::text, "where the root of an LXC container is mounted, if it is not a directory"},
     {"--before-final", kind::text, "shell command that stops the source's services before the final pass"},
     {"--until", kind::text, "stop when the instance is \"created\", or \"copied\" but for the final pass"},
+    {"--dry-run", kind::flag, "check the source and the new instance's settings, and create nothing"},
+    {"--no-compare", kind::flag, "do not compare the instance's content with the source's at the end"},
     {"--retry", kind::text, "seconds to wait for a lost server (default: 600)"},
     {"-y,--yes", kind::flag, "ask no questions, as without a terminal"},
 };

@@ -12,7 +12,15 @@ namespace {
 constexpr uint64_t small_pass_bytes = 32 << 20, checkpoint_blocks = 1024;
 constexpr int precopy_passes_max = 4, frozen_rounds_max = 10;
 
+constexpr const char* comparison_title = "Comparison";
 using pass_clock = std::chrono::steady_clock;
+
+std::string named_entries(std::vector<std::string> paths, const char* what) {
+  constexpr size_t named_max = 10;
+  auto count = paths.size();
+  paths.resize(std::min(count, named_max));
+  return std::to_string(count) + " entries " + what + ": /" + joined(paths, ", /");
+}
 
 } // namespace
 
@@ -46,14 +54,17 @@ outcome<uint64_t> migration_passes::run_pass(const std::string& title, const pas
     TRY(await_server(done.error()));
   }
   auto tenths = std::chrono::duration_cast<std::chrono::milliseconds>(pass_clock::now() - began).count() / 100;
-  shown_.say(title + ": sent " + human_size(counted.sent) +
-             (from_.tree ? " for " + std::to_string(counted.changed_files) + " entries" : "") + " in " +
+  bool copies = title != comparison_title;
+  shown_.say(title +
+             (copies ? ": sent " + human_size(counted.sent) : ": found " + human_size(counted.read) + " equal") +
+             (from_.tree && copies ? " for " + std::to_string(counted.changed_files) + " entries" : "") + " in " +
              std::to_string(tenths / 10) + '.' + std::to_string(tenths % 10) + " s");
   return counted.sent;
 }
 
 outcome<void> migration_passes::copy_files(copy_count& counted) {
   auto began = time(nullptr);
+  clock_gettime(CLOCK_REALTIME_COARSE, &last_pass_at_); // the clock of files
   auto here = TRY(open_path(".", O_PATH));
   auto session = TRY(sync_session::open(to_.on, to_.name, ""));
   auto unstable = copy_tree_once(session, *from_.tree, suspect_since_, counted);
@@ -65,7 +76,8 @@ outcome<void> migration_passes::copy_files(copy_count& counted) {
 
 // A block counts as copied once the server has it on its disk.
 outcome<void> migration_passes::copy_disk(size_t index, copy_count& counted) {
-  auto& [pending, is_blank] = disks_[index];
+  auto& [pending, is_blank, digests] = disks_[index];
+  counted.digests = &digests;
   if (std::ranges::count(pending, true) == 0) return {};
   auto session = TRY(sync_session::open(to_.on, to_.name, to_.disks[index]));
   bool was_blank = std::exchange(is_blank, false);
@@ -135,13 +147,45 @@ outcome<void> migration_passes::precopy() {
 outcome<void> migration_passes::finish() {
   TRY(run_pass("Final pass",
                [&](auto& counted) { return from_.tree ? copy_files(counted) : copy_frozen_disks(counted); }));
-  constexpr size_t named_max = 10;
-  auto count = unstable_.size();
-  unstable_.resize(std::min(count, named_max));
-  if (count > 0)
-    shown_.say(std::to_string(count) + " entries changed while the final pass read them, and may be incomplete: /" +
-               joined(unstable_, ", /"));
+  if (!unstable_.empty())
+    shown_.say(named_entries(unstable_, "changed while the final pass read them, and may be incomplete"));
   return {};
+}
+
+// The source may be running again, so it is not read.
+outcome<void> migration_passes::compare_disk(size_t index, copy_count& counted) {
+  auto session = TRY(sync_session::open(to_.on, to_.name, to_.disks[index]));
+  auto size = from_.disks[index].blocks->size();
+  for (uint64_t at = 0; at < size; at += digest_range_bytes) {
+    auto ours = disks_[index].digests.substr(blocks_in(at) * syncing::digest_bytes,
+                                             blocks_in(digest_range_bytes) * syncing::digest_bytes);
+    if (TRY(session.result(TRY(ask_block_digests(session, "", at, size)))) != ours)
+      return fail(fault::corrupt, "The disk " + to_.disks[index] + " differs from the source, at byte " +
+                                      std::to_string(at) + " or soon after. Run the same command again");
+    shown_.amount(counted.read += std::min(digest_range_bytes, size - at), 0);
+  }
+  return {};
+}
+
+outcome<void> migration_passes::compare_files(copy_count& counted) {
+  auto here = TRY(open_path(".", O_PATH));
+  auto session = TRY(sync_session::open(to_.on, to_.name, ""));
+  auto compared = compare_tree(session, *from_.tree, last_pass_at_, counted);
+  if (fchdir(here.get()) != 0) return fail_errno(errno, "Cannot return to the working directory");
+  auto found = TRY(std::move(compared));
+  if (!found.newer.empty())
+    shown_.say(named_entries(found.newer, "have changed on the source since the final pass began"));
+  if (found.different.empty()) return {};
+  return fail(fault::corrupt,
+              named_entries(found.different, "differ from the source") + ". Run the same command again");
+}
+
+outcome<void> migration_passes::compare() {
+  auto compare_all = [&](copy_count& counted) -> outcome<void> {
+    for (size_t i = 0; i < disks_.size(); ++i) TRY(compare_disk(i, counted));
+    return from_.tree ? compare_files(counted) : outcome<void>{};
+  };
+  return run_pass(comparison_title, compare_all).map([](uint64_t) {});
 }
 
 } // namespace troupe

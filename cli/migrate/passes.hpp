@@ -14,11 +14,14 @@ public:
   outcome<void> precopy();
   /// Copies the rest. The file systems on the source's disks are frozen meanwhile.
   outcome<void> finish();
+  /// Fails unless the server has what the final pass has seen. The next run then copies what differs.
+  outcome<void> compare();
 
 private:
   struct disk_state {
     std::vector<bool> pending; // blocks that may differ on the server
     bool is_blank;             // the server has none of them yet
+    std::string digests = std::string(pending.size() * syncing::digest_bytes, 0); // of what was read last
   };
   using pass = std::function<outcome<void>(copy_count&)>;
 
@@ -28,6 +31,8 @@ private:
   outcome<void> copy_disk(size_t index, copy_count& counted);
   outcome<void> copy_disks(copy_count& counted);
   outcome<void> copy_frozen_disks(copy_count& counted);
+  outcome<void> compare_disk(size_t index, copy_count& counted);
+  outcome<void> compare_files(copy_count& counted);
   uint64_t collect_changes();
 
   migration_source& from_;
@@ -37,6 +42,7 @@ private:
   std::vector<disk_state> disks_;
   bool are_changes_known_ = true;
   time_t suspect_since_;
+  timespec last_pass_at_{};
   std::vector<std::string> unstable_;
 };
 

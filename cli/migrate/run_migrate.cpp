@@ -123,8 +123,9 @@ outcome<void> copy_source(const invocation& call, migration_source& from, target
   if (call.text("--until") == "copied") return {};
   if (from.is_live && !call.flag("--before-final"))
     TRY(confirm_step(call, "Stop the services on the source. Run the final pass now?"));
-  return interruptible(
-      [&](auto& stop) { return prepare_final_pass(call, stop).and_then([&] { return passes.finish(); }); });
+  TRY(interruptible(
+      [&](auto& stop) { return prepare_final_pass(call, stop).and_then([&] { return passes.finish(); }); }));
+  return call.flag("--no-compare") ? outcome<void>{} : interruptible([&](auto&) { return passes.compare(); });
 }
 
 } // namespace
@@ -141,9 +142,16 @@ outcome<void> run_migrate(const invocation& call) {
                    (given.starts_with("lxc:") ? given : std::filesystem::canonical(given).string()) +
                    (from.tree ? "" : " (disks)");
   auto to = TRY(target_instance::find_or_create(call, where, from, source_id));
-  std::cout << (to.is_new ? "Created the " : "Resuming the ") << (from.tree ? "container " : "VM ") << to.name << '\n';
+  bool is_dry = call.flag("--dry-run");
+  if (is_dry)
+    std::cout << (to.is_new ? "Would create the " : "Would resume the ");
+  else
+    std::cout << (to.is_new ? "Created the " : "Resuming the ");
+  std::cout << (from.tree ? "container " : "VM ") << to.name << '\n';
+  for (const auto& setting : to.planned) std::cout << "  " << printable(setting) << '\n';
   for (auto& note : from.notes) std::cout << "Note: " << printable(note) << '\n';
   std::cout.flush();
+  if (is_dry) return {};
   if (call.text("--until") != "created") {
     if (to.is_new) TRY(confirm_step(call, "You can change its configuration on the server now. Start the copy?"));
     TRY(copy_source(call, from, to));

@@ -16,6 +16,25 @@ bool is_root_device(const json& device) { return text_of(device, "type") == "dis
 std::string extra_disk_name(size_t index) { return "disk" + std::to_string(index); }
 std::string disk_size_text(uint64_t bytes) { return size_text(std::max<uint64_t>((bytes + 511) / 512 * 512, 1 << 20)); }
 
+outcome<void> create_or_plan(const invocation& call, const remote& on, const std::string& collection,
+                             const json& body) {
+  auto done = TRY(on.at.change("POST", on.url(collection, call.flag("--dry-run") ? "plan=true" : ""), body));
+  if (!call.flag("--dry-run") || done.value("possible", false)) return {};
+  return fail(fault::invalid, done.value("/restrictions/0/message"_json_pointer, ""));
+}
+
+std::vector<std::string> planned_settings(const json& request) {
+  std::vector<std::string> out;
+  for (const auto& [key, value] : request["config"].items())
+    if (!key.starts_with("user.migrate.") && key != "security.protection.start")
+      out.push_back(key + '=' + value.get<std::string>());
+  for (const auto& [name, device] : request["devices"].items()) {
+    auto& line = out.emplace_back("device " + name + ':');
+    for (const auto& [key, value] : device.items()) line += ' ' + key + '=' + value.get<std::string>();
+  }
+  return out;
+}
+
 class instance_request {
 public:
   instance_request(const invocation& call, const target_instance& target, migration_source& from,
@@ -54,7 +73,7 @@ private:
     json volume{{"name", name},
                 {"content_type", "block"},
                 {"config", {{"size", disk_size_text(bytes)}, {source_key, source_id_}}}};
-    auto made = on_.at.change("POST", on_.url(collection), volume);
+    auto made = create_or_plan(call_, on_, collection, volume);
     return made ? outcome<void>{}
                 : fail(made.error().code, "Cannot create the volume " + name + ": " + made.error().message);
   }
@@ -120,8 +139,12 @@ outcome<target_instance> target_instance::find_or_create(const invocation& call,
   auto found = out.on.at.get(out.url());
   if (!found && found.error().code == fault::not_found) {
     auto request = TRY(instance_request{call, out, from, source_id}.build());
-    TRY(out.on.at.change("POST", out.on.targeted(call).url("/1.0/instances"), request));
+    bool is_dry = call.flag("--dry-run");
+    if (is_dry) out.planned = planned_settings(request);
+    for (size_t i = 1; is_dry && i < from.disks.size(); ++i) request["devices"].erase(extra_disk_name(i));
+    TRY(create_or_plan(call, out.on.targeted(call), "/1.0/instances", request));
     out.is_new = true;
+    if (is_dry) return out;
     found = out.on.at.get(out.url());
   }
   auto instance = TRY(std::move(found));

@@ -13,6 +13,7 @@ struct target_instance {
   std::vector<std::string> disks = {}; // the names of its devices, in the order of the source
   time_t created_at = 0;               // by the source's clock
   bool is_new = false;
+  std::vector<std::string> planned = {}; // with --dry-run, which creates nothing: its keys and devices
 
   /// Creates it by the options of the command, or finds the one of an earlier run with the same `source_id`. Refuses
   /// any other instance. Adds to the source's notes.

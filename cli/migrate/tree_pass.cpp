@@ -55,32 +55,17 @@ std::string child_path(const std::string& directory, const std::string& name) {
   return directory.empty() ? name : directory + '/' + name;
 }
 
-class tree_walker {
-public:
-  tree_walker(sync_session& to, const source_tree& from, time_t suspect_since, copy_count& counted)
-      : to_{to}, from_{from}, suspect_since_{suspect_since}, counted_{counted} {}
+/// Visits the directories of the source, and reads the same ones on the server.
+class paired_trees {
+protected:
+  paired_trees(sync_session& to, const source_tree& from, copy_count& counted)
+      : to_{to}, from_{from}, counted_{counted} {}
 
-  // Listings are requested ahead, so that a directory costs no round trip.
-  outcome<std::vector<std::string>> run() && {
-    constexpr size_t lookahead = 64;
-    root_ = TRY(open_path(from_.root, O_RDONLY | O_DIRECTORY));
-    for (waiting_.push_back({"", false}); !waiting_.empty(); waiting_.pop_front()) {
-      for (size_t i = 0; i < std::min(lookahead, waiting_.size()); ++i)
-        if (!waiting_[i].is_new && waiting_[i].ticket == 0) waiting_[i].ticket = TRY(ask_listing(waiting_[i].path, 0));
-      TRY(copy_directory(waiting_.front()));
-    }
-    TRY(to_.flush());
-    return std::move(unstable_);
-  }
-
-private:
   struct waiting_directory {
     std::string path;
     bool is_new;
     uint32_t ticket = 0;
   };
-  using source_inode = std::pair<dev_t, ino_t>;
-
   outcome<uint32_t> ask_listing(const std::string& path, uint64_t position) {
     return to_.ask(syncing::request::list, path, [&](auto& out) { out.u64(position); });
   }
@@ -96,14 +81,6 @@ private:
       ticket = TRY(position == 0 ? 0 : ask_listing(path, position));
     }
     return out;
-  }
-
-  outcome<void> remove_on_server(const std::string& path, const listed_entry& there) {
-    if (S_ISDIR(there.entry.mode))
-      for (auto inside = TRY(take_listing(path, TRY(ask_listing(path, 0)))); auto& [name, each] : inside)
-        if (name != ".") TRY(remove_on_server(child_path(path, name), each));
-    ++counted_.changed_files;
-    return to_.tell(syncing::request::remove, path);
   }
 
   // A user of the source could replace a directory by a link meanwhile. False: it has gone.
@@ -125,6 +102,47 @@ private:
     if (number != 0 && number != ENOENT) return fail_errno(number, "Cannot read " + child_path(from_.root, path));
     unshift_entry(from_.ids, out);
     return number == 0;
+  }
+
+  // Listings are requested ahead, so that a directory costs no round trip.
+  outcome<void> walk(const std::function<outcome<void>(const waiting_directory&)>& visit) {
+    constexpr size_t lookahead = 64;
+    root_ = TRY(open_path(from_.root, O_RDONLY | O_DIRECTORY));
+    for (waiting_.push_back({"", false}); !waiting_.empty(); waiting_.pop_front()) {
+      for (size_t i = 0; i < std::min(lookahead, waiting_.size()); ++i)
+        if (!waiting_[i].is_new && waiting_[i].ticket == 0) waiting_[i].ticket = TRY(ask_listing(waiting_[i].path, 0));
+      TRY(visit(waiting_.front()));
+    }
+    return {};
+  }
+
+  sync_session& to_;
+  const source_tree& from_;
+  copy_count& counted_;
+  unique_fd root_;
+  std::deque<waiting_directory> waiting_;
+};
+
+class tree_walker : paired_trees {
+public:
+  tree_walker(sync_session& to, const source_tree& from, time_t suspect_since, copy_count& counted)
+      : paired_trees{to, from, counted}, suspect_since_{suspect_since} {}
+
+  outcome<std::vector<std::string>> run() && {
+    TRY(walk([&](const auto& directory) { return copy_directory(directory); }));
+    TRY(to_.flush());
+    return std::move(unstable_);
+  }
+
+private:
+  using source_inode = std::pair<dev_t, ino_t>;
+
+  outcome<void> remove_on_server(const std::string& path, const listed_entry& there) {
+    if (S_ISDIR(there.entry.mode))
+      for (auto inside = TRY(take_listing(path, TRY(ask_listing(path, 0)))); auto& [name, each] : inside)
+        if (name != ".") TRY(remove_on_server(child_path(path, name), each));
+    ++counted_.changed_files;
+    return to_.tell(syncing::request::remove, path);
   }
 
   outcome<void> set_entry(const std::string& path, const syncing::entry& it) {
@@ -225,16 +243,105 @@ private:
     return true;
   }
 
-  sync_session& to_;
-  const source_tree& from_;
   const time_t suspect_since_;
-  copy_count& counted_;
-  unique_fd root_;
-  std::deque<waiting_directory> waiting_;
   std::map<source_inode, std::pair<std::string, uint64_t>> first_names_; // with the server's inode; 0: it is new
   std::map<uint64_t, source_inode> owners_;                              // of the server's inodes with several names
   std::vector<std::string> unstable_;
   std::set<dev_t> cleaned_, untimed_; // the files of the latter are always compared
+};
+
+class tree_comparer : paired_trees {
+public:
+  tree_comparer(sync_session& to, const source_tree& from, timespec copied_at, copy_count& counted)
+      : paired_trees{to, from, counted}, copied_at_{copied_at} {}
+
+  outcome<tree_comparison> run() && {
+    TRY(walk([&](const auto& directory) { return compare_directory(directory); }));
+    TRY(take_digests(0));
+    for (const auto& path : other_content_)
+      if (note(path)) TRY(to_.tell(syncing::request::remove, path));
+    TRY(to_.flush());
+    return std::move(out_);
+  }
+
+private:
+  struct asked_range {
+    std::string path, ours;
+    uint32_t ticket;
+  };
+
+  bool is_newer(const std::string& path) const {
+    struct stat facts {};
+    if (fstatat(root_.get(), path.c_str(), &facts, AT_SYMLINK_NOFOLLOW | AT_EMPTY_PATH) != 0)
+      return !path.empty() && is_newer(std::filesystem::path{path}.parent_path());
+    return std::tie(facts.st_ctim.tv_sec, facts.st_ctim.tv_nsec) >= std::tie(copied_at_.tv_sec, copied_at_.tv_nsec);
+  }
+
+  /// Returns whether the copy is at fault.
+  bool note(const std::string& path) {
+    bool is_excused = is_newer(path);
+    (is_excused ? out_.newer : out_.different).push_back(path);
+    return !is_excused;
+  }
+
+  outcome<void> take_digests(size_t left_open) {
+    for (; asked_.size() > left_open; asked_.pop_front())
+      if (TRY(to_.result(asked_.front().ticket)) != asked_.front().ours) other_content_.insert(asked_.front().path);
+    return {};
+  }
+
+  outcome<void> compare_content(const std::string& name, const std::string& path, uint64_t size) {
+    constexpr size_t open_requests = 256;
+    auto file = open_path(name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK);
+    if (!file) return note(path) ? tl::unexpected{file.error()} : outcome<void>{};
+    auto blocks = file_blocks(std::move(*file), child_path(from_.root, path), 0, size);
+    for (uint64_t at = 0; at < size; at += syncing::block_bytes) {
+      if (at % digest_range_bytes == 0) {
+        TRY(take_digests(open_requests));
+        auto ticket = TRY(ask_block_digests(to_, path, at, size));
+        asked_.push_back({path, "", ticket});
+      }
+      auto bytes = std::min<uint64_t>(syncing::block_bytes, size - at);
+      asked_.back().ours += block_digest(TRY(blocks->read(at, bytes)));
+      counted_.shown->amount(counted_.read += bytes, 0);
+    }
+    return {};
+  }
+
+  outcome<void> compare_entry(const std::string& name, const std::string& path, const listed_entry* there) {
+    struct stat facts {};
+    syncing::entry own;
+    if (from_.left_out.contains(path) || !TRY(look_at(name, path, facts, own)) || S_ISCHR(own.mode) ||
+        S_ISBLK(own.mode) || S_ISSOCK(own.mode))
+      return {};
+    auto compared = [](const syncing::entry& it) { return std::tie(it.mode, it.uid, it.gid, it.size, it.target); };
+    if (there == nullptr || compared(there->entry) != compared(own))
+      note(path);
+    else if (own.size > 0)
+      return compare_content(name, path, own.size);
+    if (there != nullptr && S_ISDIR(own.mode) && S_ISDIR(there->entry.mode)) waiting_.push_back({path, false});
+    return {};
+  }
+
+  outcome<void> compare_directory(const waiting_directory& directory) {
+    auto there = TRY(take_listing(directory.path, directory.ticket));
+    there.erase(".");
+    std::error_code problem;
+    if (TRY(enter(directory.path)))
+      for (std::filesystem::directory_iterator at{".", problem}, end; !problem && at != end; at.increment(problem)) {
+        std::string name = at->path().filename();
+        auto known = there.extract(name);
+        TRY(compare_entry(name, child_path(directory.path, name), known ? &known.mapped() : nullptr));
+      }
+    if (problem) return fail_errno(problem.value(), "Cannot read " + child_path(from_.root, directory.path));
+    for (const auto& [name, each] : there) note(child_path(directory.path, name));
+    return {};
+  }
+
+  const timespec copied_at_;
+  std::deque<asked_range> asked_;
+  std::set<std::string> other_content_;
+  tree_comparison out_;
 };
 
 } // namespace
@@ -242,6 +349,11 @@ private:
 outcome<std::vector<std::string>> copy_tree_once(sync_session& to, const source_tree& from, time_t suspect_since,
                                                  copy_count& counted) {
   return tree_walker{to, from, suspect_since, counted}.run();
+}
+
+outcome<tree_comparison> compare_tree(sync_session& to, const source_tree& from, timespec copied_at,
+                                      copy_count& counted) {
+  return tree_comparer{to, from, copied_at, counted}.run();
 }
 
 } // namespace troupe

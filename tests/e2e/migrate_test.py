@@ -193,6 +193,24 @@ class Migrate(DaemonTest):
             self.migrate(self.work, "--before-final", f"printf new | dd of=/proc/{os.getpid()}/mem bs=1 seek={address} conv=notrunc")
         self.assertEqual(self.daemon.lxc_out("file", "pull", f"{self.name}/db", "-")[:3], "new")
 
+    def test_the_comparison_finds_a_damaged_copy(self):
+        disk = self.raw_disk()
+        eventually(lambda: time.time() > disk.stat().st_ctime + 2, "an age at which its times are trusted")
+        for source, path in ((self.work, f"containers/{self.name}/rootfs/disk.raw"), (disk, f"virtual-machines/{self.name}/root.img")):
+            copy = self.daemon.dir / "storage-pools/default" / path
+            self.assertRegex(self.refusal(source, "--before-final", f"printf damage | dd of={copy} conv=notrunc; touch -r {disk} {copy}"), "differs? from the source")
+            self.assertIn("protected", self.daemon.lxc("start", self.name, check=False).stderr)
+            self.migrate(source)
+            self.assertTrue(copy.read_bytes() == disk.read_bytes())
+            self.daemon.delete(self.name)
+
+    def test_a_dry_run_validates_and_creates_nothing(self):
+        write_ova(self.work / "vm.ova", self.raw_disk())
+        before = self.daemon.get("/1.0/ids")
+        self.assertRegex(self.migrate(self.work / "vm.ova", "--dry-run").stdout, "(?s)Would create the VM.*limits.cpu=2.*device disk1")
+        self.assertIn("limits.memory", self.refusal(self.work / "vm.ova", "--dry-run", "-c", "limits.memory=much"))
+        self.assertEqual(self.daemon.get("/1.0/ids"), before)
+
     def test_the_instance_is_created_first(self):
         self.busybox_tree(self.work / "root")
         (self.work / "root/tmp/big").write_text("left out")
