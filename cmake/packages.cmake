@@ -18,6 +18,7 @@ pkg_check_modules(ldns REQUIRED IMPORTED_TARGET ldns)
 pkg_check_modules(nftables REQUIRED IMPORTED_TARGET libnftables)
 pkg_check_modules(curl REQUIRED IMPORTED_TARGET libcurl)
 pkg_check_modules(fuse REQUIRED IMPORTED_TARGET fuse3)
+pkg_check_modules(ext2 REQUIRED IMPORTED_TARGET ext2fs com_err)
 pkg_check_modules(yaml REQUIRED IMPORTED_TARGET yaml-0.1)
 
 # Packages without a CMake or pkg-config file.

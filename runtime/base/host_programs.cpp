@@ -13,6 +13,7 @@ constexpr host_program program_rows[] = {
     {"apparmor_parser", "AppArmor profiles", "apparmor", "apparmor-parser", "apparmor", "--version"},
     {"bird", "BGP", "bird2", "bird", "bird", "--version", "2.0"},
     {"dnsmasq", "DHCP and DNS on bridges", "dnsmasq-base", "dnsmasq", "dnsmasq", "--version"},
+    {"fusermount", "single files from the backups of disks", "fuse3", "fuse", "fuse2", "--version"},
     {"lego", "ACME", "lego", "golang-github-acme-lego", "lego", {}, {}, "/usr/local/bin/lego"},
     {"lvm", "lvm pools", "lvm2", "lvm2", "lvm2", "version", "2.03.11"},
     {"lxcfs", "a container's view of its limits", "lxcfs", "lxcfs", "lxcfs", "--version"},
