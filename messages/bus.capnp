@@ -185,11 +185,14 @@ interface BackupJob extends(Handle(BackupJob)) $resource("backup_job") {
   restore      @6 (backup :Text, as :Job.StoredBackupPost) -> (operation :Operation);
   deleteBackup @7 (backup :Text) -> (operation :Operation);
   readFile     @8 (backup :Text, path :Text, to :ByteStream) -> (directory :Bool) $reads;   # a directory comes as a tar archive
+  listFiles    @9 (backup :Text, path :Text) -> (items :List(Job.StoredFile)) $reads;
+  updateBackup @10 (backup :Text, body :Job.StoredBackupPut) -> (operation :Operation);
 }
 interface ReplicationJobs extends(Handle(ReplicationJobs)) $resource("replication_job") {
   list   @0 Page -> (items :List(JobView), next :Text) $reads;
   get    @1 (name :Text) -> (job :ReplicationJob) $reads;
   create @2 Job.JobsPost -> (job :ReplicationJob, operation :Operation);
+  report @3 Job.ReplicaReport -> ();
 }
 interface ReplicationJob extends(Handle(ReplicationJob)) $resource("replication_job") {
   view   @0 () -> JobView $reads;
@@ -234,7 +237,7 @@ interface Project extends(Handle(Project)) $resource("project") {
   networkAddressSets @14 () -> (addressSets :NetworkAddressSets) $reads;
   networkZones       @15 () -> (zones :NetworkZones) $reads;
   placementGroups    @16 () -> (groups :PlacementGroups) $reads;
-  backupStatus       @17 () -> (items :List(Ovw.BackupStatus)) $reads;
+  backupStatus       @17 (volumes :Bool) -> (items :List(Ovw.BackupStatus)) $reads;
 }
 
 # ---- clusters

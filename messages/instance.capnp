@@ -26,6 +26,7 @@ struct InstanceSpec {
   idmapBase    @14 :UInt32 $Json.hidden;
   idmapSize    @15 :UInt32 $Json.hidden;
   volumeNotes  @16 :VolumeNotes $Json.hidden;
+  replica      @17 :import "replica.capnp".ReplicaState $Json.hidden;
 }
 
 struct VolumeNotes {

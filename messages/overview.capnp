@@ -43,7 +43,7 @@ struct Overview {
 }
 
 struct BackupStatus {
-  # What an instance could be restored from.
+  # What an instance or custom volume could be restored from.
   project        @0 :Text;
   name           @1 :Text;
   snapshots      @2 :UInt32;
@@ -52,7 +52,15 @@ struct BackupStatus {
   backupsSize    @5 :UInt64;     # bytes
   lastBackupAt   @6 :Int64 $Json.time;
   jobs           @7 :List(Text); # the backup jobs that select it; only administrators see their names
-  lastJobAt      @8 :Int64 $Json.time;   # the start of the last successful run of one of them
+  lastJobAt      @8 :Int64 $Json.time;   # of its last backup in a repository
+  type           @9 :Text;       # container, virtual-machine or custom
+  pool           @10 :Text;      # of a custom volume
+  id             @11 :Text;
+  state          @12 :Text;      # ok, overdue, pending, unprotected, or exempt for replicas and ephemeral instances
+  replicas       @13 :List(Text);   # SERVER/JOB of each; only for administrators
+  lastReplicaAt  @14 :Int64 $Json.time;
+  lastTestAt     @15 :Int64 $Json.time;  # the last successful test restore or drill
+  uncovered      @16 :List(Text);   # its paths that are in no backup
 }
 
 struct UsageHistory {

@@ -26,6 +26,7 @@ struct VolumeSpec {
   config      @7 :List(Json.KeyValue) $Json.map;
   pool        @8 :Text;
   serverKey   @9 :Text $Json.hidden;   # storage.images_volume or storage.backups_volume, if its server has set that key to it
+  replica     @10 :import "replica.capnp".ReplicaState $Json.hidden;
 }
 
 struct VolumesPost {

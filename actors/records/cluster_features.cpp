@@ -3,6 +3,7 @@
 #include "actors/records/field_values.hpp"
 #include "actors/records/member_parts.hpp"
 #include "messages/config_key.hpp"
+#include "messages/job.capnp.h"
 #include "messages/resource_kinds.hpp"
 #include "messages/sink.capnp.h"
 #include "persist/tables.hpp"
@@ -41,6 +42,19 @@ bool has_placement_keys(const write& one) {
     for (auto entry : spec.getConfig())
       if (entry.getValue().size() > 0 && matches_key("placement. cluster.rebalance", view(entry.getKey()))) return true;
     return false;
+  });
+}
+
+template <class Schema>
+bool has_backup_keys(const write& one) {
+  return one.value->find("backups.") != std::string::npos &&
+         std::ranges::any_of(config_in(message<Schema>::from_bytes(*one.value)),
+                             [](auto& entry) { return entry.first.starts_with("backups."); });
+}
+
+bool has_job_keys_of_18(const write& one) {
+  return std::ranges::any_of(config_in(message<schema::JobSpec>::from_bytes(*one.value)), [](auto& entry) {
+    return matches_key("append_only claim drill. hooks. keep.within prune. reserve retries* timeout", entry.first);
   });
 }
 
@@ -97,6 +111,9 @@ constexpr cluster_feature cluster_features[] = {
      [](auto& one) {
        return config_in(message<schema::VolumeSpec>::from_bytes(*one.value)).contains("security.protection.delete");
      }},
+    {18, "A key backups.*", table::instances, has_backup_keys<schema::InstanceSpec>},
+    {18, "A key backups.*", table::profiles, has_backup_keys<schema::ProfileSpec>},
+    {18, "A key backups.*", table::custom_volumes, has_backup_keys<schema::VolumeSpec>},
     {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
 
@@ -124,6 +141,8 @@ outcome<void> check_known_to_all(const snapshot& records, const batch& what) {
     for (auto& kind : resource_kinds())
       if (kind.since_format > 0)
         out.push_back({kind.since_format, kind.title, *table_named(kind.table), [](auto&) { return true; }});
+    for (const auto* jobs : {"backup_jobs", "replication_jobs"})
+      out.push_back({18, "This key of a job", *table_named(jobs), has_job_keys_of_18});
     return out;
   }();
   for (auto& one : what.writes)
