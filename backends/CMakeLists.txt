@@ -61,7 +61,7 @@ troupe_helper(troupe-receive transfer/main_troupe_receive.cpp transfer/stream/he
 troupe_helper(troupe-rsync transfer/main_troupe_rsync.cpp transfer/helper/*.cpp)
 
 # Shows volumes to restic, and disks as pieces.
-troupe_helper(troupe-restic backup/main_troupe_restic.cpp backup/helper/piece_server.cpp USES archive_helper PkgConfig::fuse)
+troupe_helper(troupe-restic backup/main_troupe_restic.cpp backup/helper/*.cpp USES archive_helper PkgConfig::fuse PkgConfig::ext2)
 
 # Makes the daemon's calls of libzfs_core, which it loads at run time.
 troupe_helper(troupe-zfs storage/zfs/main_troupe_zfs.cpp USES ${CMAKE_DL_LIBS})

@@ -2,6 +2,7 @@
 #include "actors/archives/labels.hpp"
 #include "actors/archives/repository_step.hpp"
 
+#include "actors/archives/hook_step.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/storage/backup_files.hpp"
 #include "backends/download_stream.hpp"
@@ -33,6 +34,7 @@ constexpr archive_act acts[] = {
     {"backup.pack", pack_backup, "create_backup_progress", "Packing: "},
     {"backup.unpack", unpack_import, "create_instance_from_backup_progress", "Unpacking: "},
     {"backup.forget", forget},
+    {"backup.hook", run_backup_hook},
     {"volume.pack", pack_volume, "create_backup_progress", "Packing: "},
     {"repository.store", store_in_repository, "create_backup_progress", "Storing: "},
     {"volume.unpack", unpack_volume, "create_volume_from_backup_progress", "Unpacking: "},
@@ -62,7 +64,13 @@ void perform(const archives_ptr& me, const step_act& act, step_promise promise) 
     ended(fail(fault::busy, "Too many exports of this project are waiting; try again later"));
 }
 
-void take_back(const archives_ptr& me, const saga_step& step, undo_promise promise) {
+void take_back(const archives_ptr& me, const step_undo& undo, const undo_promise& promise) {
+  auto step = undo.step();
+  if (step.kind == "backup.hook")
+    return on_thread_of(
+        *me->with.long_work, me->self,
+        [&with = me->with, undo] { return undo_backup_hook(with, undo), outcome<void>{}; },
+        [promise](const outcome<void>& done) { answer(promise, done); });
   if (!step.kind.ends_with(".pack")) return promise.deliver();
   on_blocking_thread(
       me->self, me->with, [&with = me->with, step] { return forget_backup(with, step); },
@@ -81,8 +89,7 @@ caf::behavior archives(caf::event_based_actor* self, services& with) {
         return in_turn(me->self, me->with, act, [me, act](const auto& promise) { perform(me, act, promise); });
       },
       [me](const step_undo& undo) {
-        return in_turn(me->self, me->with, undo,
-                       [me, undo](const auto& promise) { take_back(me, undo.step(), promise); });
+        return in_turn(me->self, me->with, undo, [me, undo](const auto& promise) { take_back(me, undo, promise); });
       },
       [me](const step_interrupt& stop) {
         if (auto at = me->working.find(stop.operation()); at != me->working.end()) at->second->cancel();

@@ -39,18 +39,19 @@ outcome<disk_digests> digests_of_copy(const services& with, const repository_ord
   return digests;
 }
 
+} // namespace
+
 std::string index_line(const char* key, const std::string& value) {
   return std::string{key} + ": " + dump_json(nlohmann::json(value)) + '\n';
 }
-
-} // namespace
 
 std::string bitmap_prefix(const std::string& job) { return "backup-" + sha256_hex(job).substr(0, 16) + '-'; }
 
 outcome<step_done> store_in_repository(const services& with, const step_act& act, const progress_sink& progress,
                                        const cancel_token& stop) {
-  auto order = input_of<repository_order>(act);
-  if (!order) return fail(fault::internal, "The backup job is no longer running");
+  auto orders = input_of<repository_orders>(act);
+  if (!orders) return fail(fault::internal, "The backup job is no longer running");
+  const auto* order = &orders->by_volume.at(in_project(act.arg("pool"), act.arg("from")));
   auto driver = TRY(await_driver(with, act.arg("pool")));
   auto volume = volume_named(act.arg("from"));
   TRY(driver->check_exportable(volume));
@@ -64,15 +65,17 @@ outcome<step_done> store_in_repository(const services& with, const step_act& act
   } else {
     index += index_line("idmap", TRY(disk_idmap_of(copy, order->kind == backup_kind::volume)));
   }
-  auto mounts = TRY(mounts_of_volume(order->kind, copy, digests, stop));
+  auto content = TRY(content_of_volume(order->kind, copy, digests, order->excluded, stop));
+  auto& mounts = content.mounts;
   mounts.push_back(TRY(text_mount("backup/index.yaml", index)));
   if (!order->description.empty())
     mounts.push_back(TRY(text_mount("backup/" + backup_tree(order->kind) + "/backup.yaml", order->description)));
-  auto bytes_max = holes_max + digests.disk_bytes + driver->space().value_or(pool_space{}).total;
-  auto [id, added] = TRY(store_backup(order->repository, order->of, mounts, bytes_max, progress, stop));
+  content.bytes_max = holes_max + digests.disk_bytes + driver->space().value_or(pool_space{}).total;
+  auto [id, added] = TRY(store_backup(order->repository, order->of, content, progress, stop));
   result.metadata["backup"] = dump_json(nlohmann::json(id));
   result.metadata["added_bytes"] = std::to_string(added);
-  return step_done{result};
+  *order->figures = result.metadata;
+  return order->is_primary ? step_done{result} : step_done{};
 }
 
 } // namespace troupe

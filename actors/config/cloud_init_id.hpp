@@ -3,6 +3,8 @@
 #include "messages/config_key.hpp"
 #include "runtime/base/uuid.hpp"
 
+#include <algorithm>
+
 namespace troupe {
 
 // cloud-init takes another instance ID for a first boot. The ID is derived from what cloud-init is told, unless the
@@ -15,7 +17,8 @@ inline constexpr const char* derived_id_key = "volatile.cloud-init.derived.id";
 /// For an instance that continues the one with the config `former`. Call `settle_volatile` afterwards.
 inline void keep_cloud_init_id(config_map& config, const config_map& former) {
   std::string id{get(former, cloud_init_id_key)};
-  if (!is_uuid(id)) return;
+  auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0 || c == '-'; }; // a UUID, or an instance's name
+  if (id.empty() || id.size() > 63 || !std::ranges::all_of(id, is_plain)) return;
   config[cloud_init_id_key] = id;
   config[derived_id_key] = "";
 }

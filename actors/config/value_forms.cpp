@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <filesystem>
 
 namespace troupe {
 namespace {
@@ -111,6 +112,16 @@ constexpr value_form pattern{"string", "a pattern with %d",
 constexpr value_form compression{.json_type = "string",
                                  .words = "none, gzip, bzip2, lzma, xz or zstd, optionally with a level",
                                  .parse = [](std::string_view v) { return parse_compression(v).map([](auto&&) {}); }};
+
+const value_form path_patterns{"string", "absolute paths below /, separated by commas. They may have wildcards",
+                               [](std::string_view v) {
+                                 return std::ranges::all_of(words_of(v), [](const std::string& one) {
+                                   auto normal = std::filesystem::path{one}.lexically_normal().string();
+                                   return one.empty() || (one.starts_with('/') && one.find('\n') == std::string::npos &&
+                                                          one.find("..") == std::string::npos &&
+                                                          normal.find_first_not_of("/*") != std::string::npos);
+                                 });
+                               }};
 
 } // namespace forms
 } // namespace troupe

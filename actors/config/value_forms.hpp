@@ -5,7 +5,7 @@
 /// The forms that several key tables of the actors use. value_forms.cpp says what each accepts.
 namespace troupe::forms {
 
-extern const value_form whole, integer, level, size, line, lines, names, path, mode;
+extern const value_form whole, integer, level, size, line, lines, names, path, path_patterns, mode;
 extern const value_form memory, cpus, allowance, rlimit, idmap, user_key, span, times, pattern, compression;
 
 } // namespace troupe::forms

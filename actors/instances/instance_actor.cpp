@@ -6,6 +6,7 @@
 #include "actors/instances/instance_copy.hpp"
 #include "actors/instances/instance_files.hpp"
 #include "actors/instances/instance_guest.hpp"
+#include "actors/instances/instance_import.hpp"
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/instance_snapshot.hpp"
@@ -245,6 +246,9 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
       },
       [me](const restore_from_trash& request) {
         return change(me, [me, request] { return plan_restore_in_place(*me, request); });
+      },
+      [me](const restore_from_backup& request) {
+        return change(me, [me, request] { return plan_restore_from_backup(*me, request); });
       },
       [me](const delete_instance& request) { return delete_unless_guarded(me, request); },
       [me](const move_began& move) {

@@ -83,7 +83,8 @@ spec_change read_change(const instance_data& me, schema::InstanceSpec::Reader is
     if (key.starts_with("volatile.") ||
         (has_word("image.vm_layout image.vm_serials", key) && put.getRestore().size() == 0))
       config.try_emplace(key, value);
-  if (own.contains(replica_job_key)) keep_cloud_init_id(config, to_map(put.getConfig())); // that of its source
+  if (is.hasReplica() && !is.getReplica().getFailedOver())
+    keep_cloud_init_id(config, to_map(put.getConfig())); // that of its source
   if (put.getRestore().size() > 0) record_disk_idmap(config, get(to_map(put.getConfig()), disk_idmap_key));
   out.wanted = {me.project, me.name, me.type, to_vector(profiles), std::move(config), std::move(devices), me.id()};
   return out;

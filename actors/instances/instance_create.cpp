@@ -18,6 +18,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "actors/resources/secrets.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_options.hpp"
@@ -291,6 +292,8 @@ outcome<std::shared_ptr<saga>> make_saga(const envelope<schema::CreateInstance>&
   if (starts && !from.live) plan->after.push_back(start_step(whom));
   plan->commit.conditions.push_back(absent(table::instances, record));
   plan->commit.writes = {put(table::instances, record, spec), put(table::statuses, record, status_record{})};
+  if (from.comes && !head.former_id.empty())
+    plan->commit.writes.push_back(put_id({table::instances, record}, continued_id(head.former_id)));
   if (!from.image.fingerprint.empty())
     plan->commit.writes.push_back(image_used(it.records, it.project.home_of(feature::images), from.image.fingerprint));
   plan->commit.events.push_back(lifecycle_event(head, "instance", whom.name, "instance-created",

@@ -2,8 +2,11 @@
 
 #include "actors/config/cloud_init_id.hpp"
 #include "actors/config/instance_nics.hpp"
+#include "actors/images/instance_image.hpp"
 #include "actors/instances/arrivals.hpp"
+#include "actors/instances/inherited_ids.hpp"
 #include "actors/instances/instance_copy.hpp"
+#include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/instances.hpp"
 #include "actors/instances/recorded_idmap.hpp"
 #include "actors/projects/policy.hpp"
@@ -41,9 +44,10 @@ struct taken_things {
   void leave_to_others(config_map& config) const {
     std::erase_if(config, [&](auto& entry) { return is_one_ones(entry.first) && addresses.contains(entry.second); });
   }
-  bool overlaps(id_range range) const {
+  bool overlaps(id_range range, uint32_t shared_base) const {
     return std::any_of(ids.begin(), ids.end(), [&](id_range each) {
-      return range.host < uint64_t{each.host} + each.size && each.host < uint64_t{range.host} + range.size;
+      return each.host != shared_base && range.host < uint64_t{each.host} + each.size &&
+             each.host < uint64_t{range.host} + range.size;
     });
   }
 };
@@ -156,10 +160,11 @@ outcome<void> add_snapshots(saga& plan, const snapshot& records, const project_f
 bool may_keep_ids(const services& with, const snapshot& records, schema::InstanceSpec::Reader spec, id_range was,
                   const taken_things& taken) {
   auto config = expand(records, spec).config;
+  if (keeps_whole_range(with.ids, was, config)) return true;
   if (!is_true(get(config, "security.idmap.isolated")) || !get(config, "security.idmap.base").empty()) return false;
   bool ours = was.host >= uint64_t{with.ids.host} + 65536 &&
               uint64_t{was.host} + was.size <= uint64_t{with.ids.host} + with.ids.size;
-  return ours && was.size == spec.getIdmapSize() && !taken.overlaps(was);
+  return ours && was.size == spec.getIdmapSize() && !taken.overlaps(was, with.ids.host);
 }
 
 // It is the one that it was: what the host and cloud-init know it by goes on, and if it runs, its ids are in use.
@@ -209,7 +214,10 @@ spec_record complete_record(saga& plan, const services& with, const snapshot& re
   auto record = changed(spec_record::from_bytes(*at->value), [&](schema::InstanceSpec::Builder spec) {
     if (made > 0) spec.setCreatedAt(made);
     spec.setStateful(stateful && spec.getType() == schema::InstanceType::VIRTUAL_MACHINE);
-    if (request.found) keep_self(with, records, spec, *request.found, taken);
+    if (request.found)
+      keep_self(with, records, spec, *request.found, taken);
+    else
+      keep_self(with, records, spec, {.ids = request.ids}, taken);
   });
   record = with_notes(record, notes);
   if (!request.found) record = with_recorded_idmap(record, get(request.index->idmaps, ""));
@@ -265,8 +273,8 @@ outcome<std::shared_ptr<saga>> plan_import(const services& with, const import_ba
   auto notes = notes_of(request.index->what.instance);
   auto options = TRY(adopt_options(records, pool, notes.config));
   auto record_now = complete_record(work, with, records, request, taken, notes);
+  work.commit.writes.push_back(put_id({table::instances, record}, continued_id(request.head->former_id)));
   if (request.found) {
-    work.commit.writes.push_back(put_id({table::instances, record}, continued_id(request.head->former_id)));
     if (auto done = take_found(work, request, record_now); !done) return tl::unexpected{done.error()};
     return plan;
   }
@@ -275,6 +283,46 @@ outcome<std::shared_ptr<saga>> plan_import(const services& with, const import_ba
   made.insert({{"project", request.head->project}, {"name", name}});
   work.before.push_back(with_options({"backup.unpack", std::move(made)}, options));
   return plan;
+}
+
+outcome<std::shared_ptr<saga>> plan_restore_from_backup(const instance_data& me, const restore_from_backup& request) {
+  if (!is_down(me))
+    return fail(fault::wrong_state, "The instance is running; stop it, or restore the backup under another name");
+  auto plan = TRY(plan_change(me, request, true));
+  auto records = me.with.db.read();
+  auto& own = *std::ranges::find(plan->commit.writes, table::instances, &write::where);
+  std::string idmap{get(request.backup.index->idmaps, "", "[]")};
+  auto record =
+      with_cloud_init_id(records, with_recorded_idmap(spec_record::from_bytes(*own.value), idmap), request.backup);
+  own = put(own.where, own.key, record);
+  auto root = *root_disk(record.read([&](auto s) { return expand(records, s); }).devices);
+  auto options = TRY(initial_options(records, root));
+  auto notes = notes_of(record);
+  options.merge(TRY(adopt_options(records, root["pool"], notes.config)));
+  auto fresh = me.volume() + '.' + make_uuid_v4();
+  auto create = with_options(make_volume_step(me.type, root["pool"], fresh, "", root["size"]), options);
+  auto unpack = step_of(me, "backup.unpack", create.args);
+  unpack.args.erase("volume");
+  create.args.emplace("deferred", "true");
+  plan->kind = "instance.restore";
+  plan->description = "Restoring backup";
+  plan->may_cancel = true;
+  plan->before = {create, unpack};
+  plan->input =
+      std::make_shared<const started_import>(started_import{request.backup, {{"", volume_named(fresh), idmap}}});
+  plan->commit.events = {lifecycle_event(*request.head, "instance", me.name, "instance-restored", me.url())};
+  add_replacement(*plan, me, root["pool"], fresh);
+  return plan;
+}
+
+spec_record with_identity(const services& with, const snapshot& records, const spec_record& record,
+                          const config_map& keys, id_range ids) {
+  auto present = ids_in_record(record);
+  bool has_range = (ids.host == present.host && ids.size == present.size) ||
+                   !record.read([&](auto s) { return may_keep_ids(with, records, s, ids, {}); });
+  if (has_range && std::ranges::includes(config_in(record), keys)) return record;
+  return changed(record,
+                 [&](auto spec) { keep_self(with, records, spec, {.own = keys, .ids = ids}, find_taken(records)); });
 }
 
 } // namespace troupe

@@ -29,7 +29,18 @@ struct import_backup {
   device_map devices;                                    // over those of the backup
   std::shared_ptr<const found_instance> found = nullptr; // instead of a file
   restore_source source = {};                            // the same
+  id_range ids = {};                                     // that it had on the host; kept if they are free
 };
+
+/// To the instance: replaces its settings by the body, and its root disk by that of the backup.
+struct restore_from_backup : envelope<schema::UpdateInstance> {
+  import_backup backup;
+};
+outcome<std::shared_ptr<saga>> plan_restore_from_backup(const instance_data& me, const restore_from_backup& request);
+
+/// The record with the volatile keys and host IDs of the instance that it continues, as far as no other has them.
+spec_record with_identity(const services& with, const snapshot& records, const spec_record& record,
+                          const config_map& keys, id_range ids);
 
 /// What the step "backup.unpack" has to do.
 struct started_import {

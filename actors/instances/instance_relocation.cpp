@@ -1,5 +1,6 @@
 #include "actors/instances/instance_relocation.hpp"
 
+#include "actors/instances/inherited_ids.hpp"
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instance_status.hpp"
 #include "actors/instances/migrating_disks.hpp"
@@ -24,7 +25,8 @@ namespace {
 // The range of host ids may be another one here. Volumes hold the ids that the guest sees.
 outcome<spec_record> as_arrived(const services& with, const snapshot& records, const spec_record& spec,
                                 const config_map& config, const std::string& key) {
-  auto ids = choose_ids(with, records, config, key);
+  auto ids = ids_in_record(spec);
+  if (!keeps_whole_range(with.ids, ids, config)) ids = choose_ids(with, records, config, key);
   if (ids.size == 0) return fail(fault::too_large, "No range of host ids is free");
   return changed(spec, [&](schema::InstanceSpec::Builder s) {
     s.setLocation(own_location(records));

@@ -1,6 +1,7 @@
 #include "actors/instances/instance_trash.hpp"
 
 #include "actors/config/instance_nics.hpp"
+#include "actors/instances/inherited_ids.hpp"
 #include "actors/instances/instance_copy.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/projects/instance_admission.hpp"
@@ -52,7 +53,9 @@ outcome<admitted_instance> admit_from_trash(const snapshot& records, const heade
 
 outcome<spec_record> undeleted_record(const services& with, const admitted_instance& it, const write& was,
                                       bool is_renamed, uint64_t number) {
-  auto ids = choose_ids(with, it.records, it.effective.config, was.key); // another one may have its range by now
+  auto ids = ids_in_record(spec_record::from_bytes(*was.value));
+  if (!keeps_whole_range(with.ids, ids, it.effective.config))
+    ids = choose_ids(with, it.records, it.effective.config, was.key); // another one may have its range by now
   if (ids.size == 0) return fail(fault::too_large, "No range of host IDs is free");
   auto config = it.wanted().config;
   if (is_renamed) config.try_emplace("volatile.apply_template", "rename");

@@ -1,162 +1,319 @@
+#include "actors/instances/instance_copy.hpp"
 #include "actors/jobs/backups.hpp"
-#include "actors/storage/volume_import.hpp"
+#include "actors/records/location.hpp"
+#include "actors/records/member_parts.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "actors/storage/volume_plans.hpp"
-#include "backends/backup/stored_volume.hpp"
-#include "backends/image/bounded_yaml.hpp"
+#include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
-#include <filesystem>
-#include <nlohmann/json.hpp>
-
 namespace troupe {
 namespace {
 
-restore_source source_in_repository(const job_run& run, const stored_index& index) {
-  return [repository = repository_of(run), id = index.id, size = index.disk_bytes](backup_kind kind, new_volume& into,
-                                                                                   const cancel_token& stop) {
-    return restore_volume(repository, id, kind, size, into, stop);
-  };
-}
+/// schema::StoredBackupPost
+struct restore_options {
+  std::string name, project, pool;
+  std::optional<std::vector<std::string>> profiles;
+  config_map config;
+  device_map devices;
+  bool is_expanded, in_place, no_trash, with_volumes, keeps_identity;
 
-config_map idmaps_of(const stored_index& index) {
-  return index.idmap.empty() || index.idmap == "[]" ? config_map{} : config_map{{"", index.idmap}};
-}
-
-outcome<import_volume_backup> volume_import_of(const job_run& run, const stored_index& index,
-                                               const std::string& project) {
-  auto described = TRY(parse_volume_index(index.yaml));
-  described.idmaps = idmaps_of(index);
-  described.snapshots.clear();
-  described.optimized = false;
-  return import_volume_backup{.pool = index.pool,
-                              .name = described.volume.read([](auto v) { return text(v.getName()); }),
-                              .head = run.head_in(project),
-                              .file = std::make_shared<const unique_fd>(),
-                              .index = std::make_shared<const volume_index>(described),
-                              .source = source_in_repository(run, index)};
-}
-
-/// Overrides that keep a restored copy from writing to the volumes and host directories of its original.
-device_map read_only_disks(const snapshot& records, const import_backup& request) {
-  auto devices = request.index->what.instance.read([&](auto s) {
-    return expand(records, request.head->project, to_vector(s.getProfiles()), {}, to_map(s.getDevices())).devices;
-  });
-  device_map out;
-  for (const auto& [name, disk] : devices) {
-    if (get(disk, "type") != "disk" || is_true(get(disk, "readonly"))) continue;
-    std::string source{get(disk, "source")};
-    if (is_custom_disk(disk)
-            ? !check_volume_unused(records, place_of(records, *request.head, std::string{get(disk, "pool")},
-                                                     source.substr(0, source.find('/'))))
-            : source.starts_with('/') || source.starts_with("ceph"))
-      out[name] = {{"readonly", "true"}};
+  static restore_options of(schema::StoredBackupPost::Reader post) {
+    return {post.getName(),           post.getProject(),
+            post.getPool(),           post.hasProfiles() ? std::optional{to_vector(post.getProfiles())} : std::nullopt,
+            to_map(post.getConfig()), to_map(post.getDevices()),
+            post.getExpanded(),       post.getInPlace(),
+            post.getNoTrash(),        post.getWithVolumes(),
+            post.getKeepIdentity()};
   }
+
+  outcome<void> check(const std::string& type) const {
+    if (in_place && !(name + project + pool).empty())
+      return fail(fault::invalid, "A restore in place takes no other name, project or pool");
+    if (no_trash && !in_place) return fail(fault::invalid, "Only a restore in place uses the trash");
+    if (has_word("custom server", type) && (profiles || !devices.empty() || is_expanded || with_volumes))
+      return fail(fault::invalid, "Only an instance has profiles, devices and volumes");
+    if (type == "server" && (in_place || !config.empty()))
+      return fail(fault::invalid, "A restore of the configuration only creates what is missing");
+    if (type == "custom" && in_place && !config.empty())
+      return fail(fault::invalid, "A volume keeps its settings in a restore in place");
+    return {};
+  }
+};
+
+void override_keys(config_map& config, const config_map& changes) {
+  for (const auto& [key, value] : changes) value.empty() ? void(config.erase(key)) : void(config[key] = value);
+}
+
+/// The instance or volume that the backup is of, if it still exists.
+std::optional<record_key> original_of_backup(const snapshot& records, const stored_index& index) {
+  auto where = index.type == "custom" ? table::custom_volumes : table::instances;
+  if (auto id = index.word("resource_id"); !id.empty()) {
+    auto found = record_with_id(records, id);
+    return found && found->first == where ? found : std::nullopt;
+  }
+  for (auto origin = index.origin(); const auto& key : keys_of(records, where))
+    if (backup_origin(where, *records.get(where, key)) == origin) return record_key{where, key};
+  return std::nullopt;
+}
+
+/// Where a backup goes.
+struct restore_target {
+  header head;
+  std::string name, pool;
+  bool in_place = false, is_copy = false;
+
+  std::shared_ptr<const header> head_for(bool is_plan) const {
+    auto out = std::make_shared<header>(head);
+    out->plan = is_plan;
+    return out;
+  }
+  job_item item(const stored_index& index, const record_key& key) const {
+    std::vector<std::string> parts{"from the backup " + index.id.substr(0, 8)};
+    if (in_place)
+      parts.emplace_back(head.to_trash ? "its present data goes to the trash" : "its present data is deleted");
+    if (!index.word("excluded").empty()) parts.push_back("the backup omits " + index.word("excluded"));
+    return {item_title(key), in_place ? "overwrite" : "restore", in_place ? head.demands.id : head.former_id,
+            joined(parts, "; ")};
+  }
+};
+
+outcome<restore_target> target_of_restore(const job_run& run, const stored_index& index,
+                                          const restore_options& wanted) {
+  auto records = run.context.records();
+  auto original = original_of_backup(records, index);
+  if (wanted.in_place && !original)
+    return fail(fault::not_found, "What this backup is of no longer exists, so it cannot be restored in place");
+  if (wanted.in_place) {
+    auto parts = split(original->second, '/'); // PROJECT/NAME, or PROJECT/POOL/NAME
+    restore_target out{*run.head_in(std::string{parts.front()}), std::string{parts.back()},
+                       parts.size() > 2 ? std::string{parts[1]} : "", true};
+    out.head.to_trash = !wanted.no_trash;
+    out.head.demands = {.id = id_of_record(records, *original).id, .subject = id_key(*original)};
+    return out;
+  }
+  restore_target out{*run.head_in(wanted.project.empty() ? index.project : wanted.project),
+                     wanted.name.empty() ? index.word("name") : wanted.name, wanted.pool};
+  if (!records.get(table::projects, out.head.project))
+    return fail(fault::not_found, "Project \"" + out.head.project + "\" not found");
+  if (out.pool.empty() && index.type == "custom") out.pool = index.pool;
+  out.is_copy =
+      original || (!wanted.keeps_identity && (out.head.project != index.project || out.name != index.word("name")));
+  if (!out.is_copy) out.head.former_id = index.word("resource_id");
   return out;
 }
 
-outcome<std::string> path_in_backup(const stored_index& index, const std::string& path) {
-  if (index.disk_bytes > 0)
-    return fail(fault::unsupported, "Files cannot be read from the backup of a disk; restore it under another name");
-  if (path.empty() || path.find('\0') != path.npos) return fail(fault::invalid, "The path is missing or invalid");
-  auto below = std::filesystem::path{'/' + path}.lexically_normal().string();
-  below = '/' + joined(split_nonempty(below, '/'), "/");
-  auto root = index.type == "server"   ? "/backup"
-              : index.type == "custom" ? "/backup/volume"
-                                       : "/backup/container/rootfs";
-  return root + (below == "/" ? "" : below);
-}
+/// Plans all parts of a restore before it runs the first.
+class backup_restorer {
+public:
+  backup_restorer(job_run& run, restore_options wanted) : run_{run}, wanted_{std::move(wanted)} {}
+
+  outcome<void> restore(const stored_index& index) {
+    TRY(index.type == "custom" ? add_volume(index, wanted_) : add_instance(index));
+    for (const auto& part : parts_)
+      if (auto valid = part.run(true); !valid)
+        return parts_.size() == 1 ? valid : fail(valid.error().code, part.item.title + ": " + valid.error().message);
+    std::vector<std::string> restored;
+    for (const auto& part : parts_) {
+      auto done = run_.is_dry ? outcome<void>{} : part.run(false);
+      run_.report(part.item, done);
+      if (!done && !restored.empty()) done.error().message += ". Only these were restored: " + joined(restored, ", ");
+      TRY(done);
+      restored.push_back(part.item.title);
+    }
+    return {};
+  }
+
+private:
+  struct restore_part {
+    job_item item;
+    std::function<outcome<void>(bool is_plan)> run;
+  };
+
+  outcome<void> send(role whom, question<operation_record> request, bool is_plan) const {
+    return is_plan ? run_.validate(whom, std::move(request)) : run_.perform(whom, std::move(request));
+  }
+
+  outcome<void> add_volume(const stored_index& index, const restore_options& wanted) {
+    auto to = TRY(target_of_restore(run_, index, wanted));
+    auto request = TRY(volume_import_of(run_, index, to.head.project));
+    auto described = std::make_shared<volume_index>(*request.index);
+    auto config = config_in(described->volume);
+    override_keys(config, wanted.config);
+    described->volume = with_config(described->volume, config);
+    std::tie(request.index, request.name, request.pool, request.in_place) =
+        std::tie(described, to.name, to.pool, to.in_place);
+    const auto& place = volumes_[index.word("resource_id")] =
+        place_of(run_.context.records(), to.head, to.pool, to.name);
+    parts_.push_back({to.item(index, {table::custom_volumes, place.key()}), [this, to, request](bool is_plan) mutable {
+                        request.head = to.head_for(is_plan);
+                        return send(role::pools, request, is_plan);
+                      }});
+    return {};
+  }
+
+  outcome<void> add_volumes_of(const stored_index& instance, const restore_target& to) {
+    auto devices = instance.expanded().devices;
+    std::erase_if(devices, [](const auto& one) { return !is_custom_disk(one.second); });
+    if (devices.empty()) return {};
+    auto set = TRY(in_repository(run_, list_backups));
+    std::erase_if(set, [&](const auto& one) { return one.of.type != "custom" || one.of.set != instance.word("set"); });
+    if (std::to_string(set.size() + 1) != instance.word("set_size"))
+      return fail(fault::not_found,
+                  "The repository lacks backups of its volumes from the same instant; restore each of them by itself");
+    for (const auto& one : set) {
+      auto index = TRY(read_stored_index(run_, one.id));
+      auto wanted = wanted_;
+      wanted.config.clear();
+      wanted.in_place &= original_of_backup(run_.context.records(), index).has_value();
+      wanted.name = to.is_copy && !wanted_.name.empty() ? to.name + '-' + one.of.name : "";
+      wanted.project = to.head.project == instance.project ? "" : to.head.project;
+      TRY(add_volume(index, wanted));
+    }
+    for (auto& [name, disk] : devices)
+      if (!volumes_.contains(instance.volume_ids()[name]))
+        run_.report({"Storage volume " + disk["pool"] + '/' + disk["source"], "warning", "",
+                     "It is not restored, because it was shared or not selected"});
+    return {};
+  }
+
+  /// Points the disk to its restored or renamed volume. Returns whether the instance may write to what it then names.
+  bool attach(const snapshot& records, config_map& disk, const std::string& id, const restore_target& to) const {
+    if (!is_custom_disk(disk))
+      return !to.is_copy || !(get(disk, "source").starts_with('/') || get(disk, "source").starts_with("ceph"));
+    auto place = volume_of_disk(records, to.head.project, disk);
+    auto original = record_with_id(records, id);
+    bool is_restored = !id.empty() && volumes_.contains(id);
+    bool is_same =
+        original && original->first == table::custom_volumes && original->second.starts_with(place.project + '/');
+    if (is_restored || is_same) {
+      place = is_restored ? volumes_.at(id)
+                          : place_of(*load<schema::VolumeSpec>(records, original->first, original->second));
+      override_keys(disk, {{"pool", place.pool}, {"source", place.name}});
+    }
+    return is_restored || (!to.is_copy && (is_same || id.empty())) || (!is_same && check_volume_unused(records, place));
+  }
+
+  outcome<void> settle_devices(const stored_index& index, const restore_target& to,
+                               const std::vector<std::string>& profiles, device_map& devices) {
+    auto records = run_.context.records();
+    auto effective = expand(records, to.head.project, profiles, {}, devices).devices;
+    for (const auto& [name, device] : index.expanded().devices)
+      if (is_root(device) && root_disk(effective) == nullptr) devices[name] = effective[name] = device;
+    for (const auto& [name, change] : wanted_.devices)
+      if (change.contains("type"))
+        effective[name].clear();
+      else if (!effective.contains(name))
+        return fail(fault::invalid, "The backup has no device \"" + name + "\" to override");
+    std::vector<std::string> read_only;
+    auto ids = index.volume_ids();
+    for (const auto& [name, before] : effective) {
+      auto device = before, change = wanted_.devices.contains(name) ? wanted_.devices[name] : config_map{};
+      if (get(device, "type") == "disk" && !change.contains("source") && !attach(records, device, ids[name], to) &&
+          !is_true(get(device, "readonly")) && change.emplace("readonly", "true").second)
+        read_only.push_back(name);
+      override_keys(device, change);
+      if (device != before) devices[name] = device;
+      if (is_root(device) && !to.in_place && to.pool.empty() && device["pool"] != index.pool)
+        run_.warnings->add("It was in the pool " + index.pool + ", and goes to " + device["pool"]);
+    }
+    if (to.pool.empty() && !to.in_place && !records.get(table::pools, index.pool))
+      run_.warnings->add("Its pool " + index.pool + " does not exist");
+    run_.context.metadata["read_only_disks"] = dump_json(nlohmann::json(read_only));
+    return {};
+  }
+
+  outcome<void> add_instance(const stored_index& index) {
+    auto to = TRY(target_of_restore(run_, index, wanted_));
+    if (wanted_.with_volumes) TRY(add_volumes_of(index, to));
+    auto request = TRY(instance_import_of(run_, index, to.head.project));
+    auto draft = request.index->what.instance.read([&](auto s) {
+      return instance_draft{to.head.project,       to.name,
+                            s.getType(),           to_vector(s.getProfiles()),
+                            to_map(s.getConfig()), to_map(s.getDevices())};
+    });
+    if (wanted_.is_expanded) {
+      draft.profiles.clear();
+      draft.config.merge(index.expanded().config);
+      draft.devices = index.expanded().devices;
+    }
+    draft.profiles = wanted_.profiles.value_or(draft.profiles);
+    if (to.is_copy) draft.config.erase("volatile.uuid");
+    override_keys(draft.config, wanted_.config);
+    TRY(settle_devices(index, to, draft.profiles, draft.devices));
+    request.name = to.name;
+    request.pool = to.pool;
+    if (!to.is_copy)
+      request.ids = {parse_number<uint32_t>(index.word("idmap_base")).value_or(0),
+                     parse_number<uint32_t>(index.word("idmap_size")).value_or(0)};
+    parts_.push_back(
+        {to.item(index, {table::instances, in_project(to.head.project, to.name)}), [=, this](bool is_plan) {
+           auto done = send_instance(request, is_plan ? without_new_volumes(draft) : draft, to, is_plan);
+           if (!done && is_plan && (done.error().code == fault::invalid || done.error().code == fault::not_found))
+             done.error().message +=
+                 "; troupe backup restore can override it with --expanded, --profile, --config, --device or --storage";
+           return done;
+         }});
+    return {};
+  }
+
+  // They do not exist while the restore is planned.
+  instance_draft without_new_volumes(instance_draft draft) const {
+    auto records = run_.context.records();
+    for (const auto& [name, device] : expand(records, draft.project, draft.profiles, {}, draft.devices).devices)
+      for (const auto& [id, place] : volumes_)
+        if (is_disk_of(records, draft.project, device, place)) draft.devices[name] = {{"type", "none"}};
+    return draft;
+  }
+
+  outcome<void> send_instance(import_backup request, const instance_draft& draft, const restore_target& to,
+                              bool is_plan) const {
+    request.head = to.head_for(is_plan);
+    set_imported_settings(request, draft.profiles, draft.config, draft.devices);
+    if (!to.in_place) return send(role::instances, request, is_plan);
+    auto put = TRY(update_in_place(draft));
+    return send(role::instances,
+                letter_to_instance{{draft.project, draft.name}, restore_from_backup{{put, request.head}, request}},
+                is_plan);
+  }
+
+  /// The instance keeps its pool, its identity and its protection.
+  outcome<message<schema::UpdateInstance>> update_in_place(instance_draft draft) const {
+    auto records = run_.context.records();
+    TRY(check_not_elsewhere(records, in_project(draft.project, draft.name)));
+    auto present = own_instance(records, in_project(draft.project, draft.name));
+    if (!present) return fail(fault::not_found, "Instance not found");
+    for (const auto& [key, value] : config_in(*present))
+      if (matches_key("security.protection. volatile.", key)) draft.config[key] = value;
+    return present->read([&](schema::InstanceSpec::Reader is) {
+      auto devices = with_root_in(expand(records, draft.project, draft.profiles, {}, draft.devices).devices,
+                                  draft.devices, is.getPool());
+      return message<schema::UpdateInstance>::make([&](schema::UpdateInstance::Builder put) {
+        put.setDescription(is.getDescription());
+        put.setEphemeral(is.getEphemeral());
+        fill(put.initProfiles(count(draft.profiles)), draft.profiles);
+        fill(put.initConfig(count(draft.config)), draft.config);
+        fill(put.initDevices(count(devices)), devices);
+        put.setRestore("backup");
+      });
+    });
+  }
+
+  job_run& run_;
+  restore_options wanted_;
+  std::vector<restore_part> parts_;
+  std::map<std::string, volume_place> volumes_; // those that are restored, by the IDs of their originals
+};
 
 } // namespace
 
-outcome<std::string> read_stored_text(const job_run& run, const std::string& id, const std::string& path) {
-  return run.context.blocking([&] { return read_from_backup(repository_of(run), id, path, run.context.stop); });
-}
-
-outcome<stored_index> read_stored_index(job_run& run, const std::string& id) {
-  stored_index out{id};
-  out.yaml = TRY(read_stored_text(run, id, "/backup/index.yaml"));
-  auto fields = TRY(json_of_yaml(out.yaml, "The backup's index.yaml", {.nodes = 200'000}));
-  auto word = [&](const char* key) {
-    return fields.is_object() && fields[key].is_string() ? fields[key].get<std::string>() : "";
-  };
-  out.type = word("type");
-  out.project = word("project");
-  out.pool = word("pool");
-  out.idmap = word("idmap");
-  out.disk_bytes = parse_number<uint64_t>(word("disk_size")).value_or(0);
-  return out;
-}
-
-outcome<import_backup> instance_import_of(const job_run& run, const stored_index& index, const std::string& project) {
-  auto described = TRY(parse_backup_index(index.yaml));
-  described.idmaps = idmaps_of(index);
-  described.what.snapshots.clear();
-  described.optimized = false;
-  return import_backup{.head = run.head_in(project),
-                       .file = std::make_shared<const unique_fd>(),
-                       .index = std::make_shared<const backup_index>(described),
-                       .source = source_in_repository(run, index)};
-}
-
 outcome<void> restore_stored(job_run& run, const std::string& id, const message<schema::StoredBackupPost>& as) {
   auto index = TRY(read_stored_index(run, id));
-  if (index.type == "server") return restore_configuration(run, id);
-  auto [name, project, pool] = as.read([](auto post) {
-    return std::tuple{text(post.getName()), text(post.getProject()), text(post.getPool())};
-  });
-  if (project.empty()) project = index.project;
-  if (!run.with.db.read().get(table::projects, project))
-    return fail(fault::not_found, "Project \"" + project + "\" not found");
-  if (index.type == "custom") {
-    auto request = TRY(volume_import_of(run, index, project));
-    if (!name.empty()) request.name = name;
-    if (!pool.empty()) request.pool = pool;
-    return run.perform(role::pools, request);
-  }
-  auto request = TRY(instance_import_of(run, index, project));
-  request.name = name;
-  request.pool = pool;
-  if (project != index.project || (!name.empty() && name != request.index->name))
-    request.devices = read_only_disks(run.with.db.read(), request);
-  auto disks = nlohmann::json::array();
-  for (const auto& [disk, options] : request.devices) disks.push_back(disk);
-  run.context.metadata["read_only_disks"] = dump_json(disks);
-  return run.perform(role::instances, request);
-}
-
-outcome<void> list_stored(job_run& run, const list_stored_backups&,
-                          const std::function<void(list_stored_backups::reply_type)>& reply) {
-  list_stored_backups::reply_type out;
-  for (auto& backup : TRY(in_repository(run, list_backups)))
-    out.push_back(message<schema::StoredBackup>::make([&](schema::StoredBackup::Builder shown) {
-      shown.setId(backup.id);
-      shown.setCreatedAt(backup.created_at);
-      shown.setHost(backup.of.host);
-      shown.setJob(backup.of.job);
-      shown.setType(backup.of.type);
-      shown.setProject(backup.of.project);
-      shown.setPool(backup.of.pool);
-      shown.setName(backup.of.name);
-    }));
-  reply(std::move(out));
-  return {};
-}
-
-outcome<void> send_stored_file(job_run& run, const read_stored_file& request,
-                               const std::function<void(stored_file)>& reply) {
-  auto path = TRY(path_in_backup(TRY(read_stored_index(run, request.id)), request.path));
-  auto type = TRY(in_repository(run, type_in_backup, request.id, path));
-  if (type != "file" && type != "dir")
-    return fail(fault::invalid, "The path is a " + type + " in the backup; only files and directories can be read");
-  auto download = TRY(make_download());
-  reply({std::move(download.reader), type == "dir"});
-  TRY(run_blocking(*run.with.exports, [&] {
-    return read_from_backup(repository_of(run), request.id, path, run.context.stop, download.writer->fd());
-  }));
-  download.writer->finish();
-  return {};
+  auto wanted = as.read(restore_options::of);
+  TRY(wanted.check(index.type));
+  return index.type == "server" ? restore_configuration(run, id) : backup_restorer{run, wanted}.restore(index);
 }
 
 } // namespace troupe

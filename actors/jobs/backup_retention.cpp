@@ -1,88 +1,133 @@
 #include "actors/jobs/backups.hpp"
-#include "actors/records/member_parts.hpp"
-#include "backends/host/replace_file.hpp"
-#include "backends/image/bounded_yaml.hpp"
+#include "actors/jobs/job_status.hpp"
+#include "actors/records/cluster_features.hpp"
+#include "backends/backup/reserve.hpp"
+#include "messages/json_text.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
-#include "runtime/base/io.hpp"
-#include "runtime/base/text.hpp"
-
-#include <nlohmann/json.hpp>
 
 namespace troupe {
 namespace {
 
-// An import keeps the time of creation, and a refreshed copy the UUID. A volume has no UUID.
-std::string origin_text(int64_t created_at, std::string_view uuid = "") {
-  return std::to_string(created_at) + (uuid.empty() ? "" : "-") + std::string{uuid};
+constexpr uint32_t pinning_format = 18;
+
+job_item item_of_backup(const stored_backup& backup, const char* action, const std::string& detail = "") {
+  return {"Backup of " + backup.of.path() + " from " + to_rfc3339(backup.created_at / second_ns * second_ns), action,
+          backup.id, detail};
 }
 
-outcome<std::string> origin_in_index(job_run& run, const stored_backup& backup) {
-  auto index = TRY(read_stored_index(run, backup.id));
-  auto fields = TRY(json_of_yaml(index.yaml, "The backup's index.yaml", {.nodes = 200'000}));
-  bool is_volume = backup.of.type == "custom";
-  auto& described = fields["config"][is_volume ? "volume" : "container"];
-  auto created_at = TRY(from_rfc3339(described.value("created_at", "")));
-  return origin_text(created_at, is_volume ? "" : described.value("/config/volatile.uuid"_json_pointer, ""));
+outcome<void> check_may_delete(const job_run& run) {
+  if (!is_true(run.setting("append_only"))) return {};
+  return fail(fault::forbidden, "The job is append-only; do this on the server that prunes the repository");
 }
 
-/// Adds the group's expired backups that have only backups of their own origin after them. Returns whether that is all.
-outcome<bool> collect_expired(job_run& run, const retention_group& group, std::set<std::string>& ids) {
-  if (group.expired.empty()) return true;
-  auto all = group.kept;
-  all.insert(all.end(), group.expired.begin(), group.expired.end());
-  std::ranges::sort(all, std::greater{}, &stored_backup::created_at);
-  auto newest = TRY(stored_origin(run, all.front()));
-  for (auto& backup : all) {
-    auto origin = stored_origin(run, backup);
-    if (!origin && origin.error().code == fault::not_found) continue; // another member has just deleted it
-    if (TRY(origin) != newest) return false;
-    if (std::ranges::count(group.kept, backup.id, &stored_backup::id) == 0) ids.insert(backup.id);
-  }
-  return true;
+outcome<void> announce_backup(const job_run& run, const char* verb, const std::vector<stored_backup>& backups) {
+  batch out;
+  for (const auto& one : backups)
+    out.events.push_back(lifecycle_event(*run.head_in(""), "backup-job", run.job.name,
+                                         std::string{"backup-job-backup-"} + verb, run.job.url(),
+                                         {{"backup", one.id}, {"of", one.of.path()}}));
+  return out.events.empty() ? outcome<void>{} : run.context.commit(out);
+}
+
+outcome<void> forget_and_compare(job_run& run, std::vector<stored_backup> backups) {
+  std::set<std::string> ids, left;
+  for (const auto& one : backups) ids.insert(one.id);
+  TRY(with_reserve(run, [&] { return in_repository(run, forget_in_repository, ids); }));
+  TRY(run.change_state([](auto state) { state.setDeletions(state.getDeletions() + 1); }));
+  for (const auto& one : TRY(reconciled_backups(run))) left.insert(one.id);
+  for (const auto& one : backups)
+    run.report(item_of_backup(one, "delete"),
+               left.contains(one.id) ? fail(fault::forbidden, "The repository has not deleted it") : outcome<void>{});
+  std::erase_if(backups, [&](const auto& one) { return left.contains(one.id); });
+  return announce_backup(run, "deleted", backups);
+}
+
+outcome<void> free_space(job_run& run, bool must_prune) {
+  uint64_t deletions = 0;
+  for (auto records = run.context.records(); auto member : members_of_job(records, run.job))
+    deletions += stored_job_state(records, run.job, member).read([](auto s) { return s.getDeletions(); });
+  bool is_due = owns_repository(run) && deletions != run.state().read([](auto s) { return s.getPrunedDeletions(); });
+  if (!must_prune && !is_due) return {};
+  bool is_full = false;
+  TRY(with_reserve(run, [&]() -> outcome<void> {
+    if (std::exchange(is_full, true)) TRY(in_repository(run, prune_repository, false));
+    return in_repository(run, prune_repository, true);
+  }));
+  renew_reserve(run);
+  return run.change_state([&](auto state) { state.setPrunedDeletions(deletions); });
 }
 
 } // namespace
 
-std::string backup_origin(const spec_record& instance) {
-  return origin_text(instance.read([](auto s) { return s.getCreatedAt(); }), get(config_in(instance), "volatile.uuid"));
-}
-
-std::string backup_origin(const volume_record& volume) {
-  return origin_text(volume.read([](auto v) { return v.getCreatedAt(); }));
-}
-
-std::string backup_origin(const job_record& job) { return origin_text(job.created_at); }
-
-outcome<std::string> stored_origin(job_run& run, const stored_backup& backup) {
-  if (!backup.of.origin.empty()) return backup.of.origin;
-  if (backup.of.type == "server") return backup.created_at > run.job.created_at ? backup_origin(run.job) : backup.id;
-  TRY(check_backup_id(backup.id));
-  auto path = backup_cache_of(run.with) + '/' + run.job.name + "/origin-" + backup.id;
-  if (auto cached = read_whole_file(path); cached && !cached->empty()) return cached;
-  auto origin = TRY(origin_in_index(run, backup));
-  TRY(replace_file(path, origin));
-  return origin;
-}
-
-// Groups by path join the backups with and without the tag "origin". Groups by tags separate namesakes.
-outcome<void> remove_expired_backups(job_run& run) {
-  std::vector<std::string> options;
-  for (auto& [key, value] : run.job.config)
-    if (key.starts_with("keep.") && parse_number<int>(value) > 0)
-      options.push_back("--keep-" + key.substr(5) + '=' + value);
-  if (options.empty()) return {};
+outcome<void> remove_expired_backups(job_run& run, bool must_prune) {
+  TRY(check_may_delete(run));
   run.show("Removing old backups");
-  std::set<std::string> ids;
-  options.emplace_back();
-  for (auto* grouping : {"--group-by=paths", "--group-by=paths,tags"}) {
-    options.back() = grouping;
-    bool has_namesakes = false;
-    for (auto& group : TRY(in_repository(run, plan_retention, run.setting("host"), run.job.name, options)))
-      has_namesakes |= !TRY(collect_expired(run, group, ids));
-    if (!has_namesakes) break;
+  auto all = TRY(reconciled_backups(run));
+  auto owner = owner_of_backups(run);
+  if (run.is_dry && !must_prune) // the backups that the run would add
+    for (auto records = run.context.records(); const auto& one : select_for_backup(records, run.job).all())
+      all.push_back(
+          {"",
+           now_ns(),
+           {.host = owner.host, .job = owner.job, .id = backup_subject(records, one), .server = owner.server}});
+  if (run.is_dry && !must_prune && stores_configuration(run))
+    all.push_back({"", now_ns(), {.host = owner.host, .job = owner.job, .type = "server", .server = owner.server}});
+  auto rules = rules_that_keep(all, owner, run.job.config, now_ns());
+  std::vector<stored_backup> expired;
+  size_t foreign = 0;
+  for (const auto& one : all) {
+    auto rule = rules.find(one.id);
+    foreign += rule == rules.end() && owner.has_names_of(one) ? 1 : 0;
+    if (rule == rules.end() || one.id.empty()) continue;
+    if (rule->second.empty()) expired.push_back(one);
+    if (run.is_dry && (must_prune || rule->second.empty()))
+      run.report(item_of_backup(one, rule->second.empty() ? "delete" : "keep", rule->second));
   }
-  return run.context.blocking([&] { return forget_backups(repository_of(run), ids, run.context.stop); });
+  if (foreign > 0)
+    run.report({"The retention", "warning", "",
+                "It omits " + std::to_string(foreign) +
+                    " backups of another server or job with the same names. If that is gone, set claim=true"});
+  if (run.is_dry) return {};
+  if (!expired.empty()) TRY(forget_and_compare(run, expired));
+  return free_space(run, must_prune);
+}
+
+outcome<void> prune_backups(job_run& run) {
+  if (!owns_repository(run)) {
+    run.report({"The retention", "skip", "", "The first online member prunes the repository"});
+    return {};
+  }
+  TRY(run.context.step({"retention", "Remove old backups"}, [&] { return remove_expired_backups(run, true); }));
+  return run.result();
+}
+
+outcome<void> delete_stored(job_run& run, const std::string& id) {
+  TRY(check_may_delete(run));
+  auto all = TRY(in_repository(run, list_backups));
+  auto backup = TRY(find_backup(all, id));
+  for (const auto& one : all)
+    if (one.is_pinned &&
+        (one.id == backup.id || (one.of.type != "custom" && !one.of.set.empty() && one.of.set == backup.of.set)))
+      return fail(fault::in_use, "The backup is pinned; first unpin " + one.id.substr(0, 8));
+  TRY(forget_and_compare(run, {backup}));
+  TRY(free_space(run, true));
+  return run.result();
+}
+
+outcome<void> pin_stored(job_run& run, const std::string& id, bool is_pinned) {
+  TRY(check_may_delete(run));
+  if (!all_members_have_format(run.context.records(), pinning_format))
+    return fail(fault::unsupported, "Pinning needs a newer release on all cluster members; upgrade them first");
+  auto backup = TRY(find_backup(TRY(in_repository(run, list_backups)), id));
+  TRY(with_reserve(run, [&] { return in_repository(run, pin_backup, backup.id, is_pinned); }));
+  for (const auto& one : TRY(in_repository(run, list_backups))) {
+    if (one.created_at != backup.created_at || one.of.path() != backup.of.path() || one.is_pinned != is_pinned)
+      continue;
+    run.context.metadata["backup"] = dump_json(nlohmann::json(one.id));
+    return announce_backup(run, is_pinned ? "pinned" : "unpinned", {one});
+  }
+  return fail(fault::backend_failed, "The repository has not changed the backup");
 }
 
 } // namespace troupe

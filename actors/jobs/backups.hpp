@@ -2,16 +2,21 @@
 
 #include "actors/instances/instance_import.hpp"
 #include "actors/jobs/job_run.hpp"
+#include "actors/jobs/job_selection.hpp"
 #include "actors/jobs/jobs.hpp"
+#include "actors/jobs/retention_rules.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/volume_records.hpp"
+#include "actors/storage/volume_import.hpp"
 #include "backends/backup/repository.hpp"
+
+#include <nlohmann/json.hpp>
 
 namespace troupe {
 
 // The work of backup jobs. It runs on their fibers.
 
-// backup_run.cpp
+// repository_access.cpp
 
 /// Holds a directory for each job, with restic's cache and the digests of disks. Losing it costs only time.
 std::string backup_cache_of(const services& with);
@@ -23,39 +28,108 @@ auto in_repository(const job_run& run, Function function, const Argument&... arg
 }
 /// A small file of a stored backup.
 outcome<std::string> read_stored_text(const job_run& run, const std::string& id, const std::string& path);
-/// Whether this member stores the configuration.
+/// Calls `work` again without the repository's reserve if the disk is full.
+outcome<void> with_reserve(const job_run& run, const std::function<outcome<void>()>& work);
+/// A failure is a warning.
+void renew_reserve(job_run& run);
+/// Opens the repository, and remembers that the password works.
+outcome<void> check_password(const job_run& run);
+outcome<void> change_password(job_run& run);
+
+// backup_run.cpp
+
+/// Whether this is the first online member, which stores the configuration and prunes the repository.
+bool owns_repository(const job_run& run);
 bool stores_configuration(const job_run& run);
 /// Stores what the job selects on this member, and applies the retention.
 outcome<void> run_backups(job_run& run);
 
+// backup_store.cpp
+
+struct store_result {
+  outcome<void> done;
+  bool is_stored = false, has_failed_hook = false;
+  std::string detail = {};
+};
+/// Stores a volume, or an instance and its volumes from one instant. Returns a result for each.
+std::vector<store_result> store_together(job_run& run, const std::vector<record_key>& group);
+/// Deletes the digests of the disks that are no longer selected.
+outcome<void> keep_digests_of(const job_run& run, const backup_selection& selected);
+
 // repository_creation.cpp
 
+std::string normalized_repository(const job_record& job);
 /// Opens the job's repository, and creates it if no job has used it before.
 outcome<void> prepare_repository(job_run& run);
 
+// backup_records.cpp
+
+/// The ID of the project default stands for the server or cluster: a recovery does not bring it back.
+std::string installation_id(const snapshot& records);
+backup_owner owner_of_backups(const job_run& run);
+/// What distinguishes an instance, a volume or a job's configuration from its namesakes without an ID. A rename keeps
+/// it.
+std::string backup_origin(table where, std::string_view record);
+std::string backup_origin(const job_record& job);
+/// Its ID, or its origin in a cluster that has no IDs yet. Empty: it does not exist.
+std::string backup_subject(const snapshot& records, const record_key& of);
+
+using coverage_record = message<schema::BackupCoverage>;
+/// Empty unless the job has stored it in its present repository.
+coverage_record coverage_of(const snapshot& records, const job_record& job, const std::string& subject);
+write put_stored(const job_run& run, const std::string& subject, int64_t stored_at);
+outcome<void> record_test(const job_run& run, const std::string& subject);
+/// Erases the records of what no longer exists.
+outcome<void> forget_coverage_of_deleted(const job_run& run);
+
+/// All backups, oldest first. Those of older releases get their origin and ID where possible.
+outcome<std::vector<stored_backup>> identified_backups(job_run& run);
+/// The same, and the job's records are corrected to what the repository has.
+outcome<std::vector<stored_backup>> reconciled_backups(job_run& run);
+/// The job's latest backup of each subject. Another server's counts only if this one has stored none.
+std::map<std::string, stored_backup> latest_backups(const job_run& run, const std::vector<stored_backup>& all);
+
 // backup_retention.cpp
 
-/// What distinguishes an instance, a volume or a job's configuration from its namesakes. A rename keeps it.
-std::string backup_origin(const spec_record& instance);
-std::string backup_origin(const volume_record& volume);
-std::string backup_origin(const job_record& job);
-/// The same for one of the job's backups. If the backup has no such tag, its index is read once.
-outcome<std::string> stored_origin(job_run& run, const stored_backup& backup);
-/// Deletes the backups that the keep.* keys do not keep. Only newer backups of the same origin expire a backup.
-outcome<void> remove_expired_backups(job_run& run);
+/// Deletes the backups that no rule keeps. Their space is freed by the repository's owner, or at once with
+/// `must_prune`.
+outcome<void> remove_expired_backups(job_run& run, bool must_prune);
+outcome<void> prune_backups(job_run& run);
+outcome<void> delete_stored(job_run& run, const std::string& id);
+outcome<void> pin_stored(job_run& run, const std::string& id, bool is_pinned);
 
-// backup_restore.cpp
+// stored_index.cpp
 
 /// The index of a stored backup.
 struct stored_index {
   std::string id, yaml;
-  std::string type, project, pool, idmap;
-  uint64_t disk_bytes = 0;
+  nlohmann::json fields;
+  std::string type = word("type"), project = word("project"), pool = word("pool");
+
+  std::string word(const char* key) const;
+  uint64_t disk_bytes() const;
+  std::string origin() const;
+  /// The instance's settings with those that its profiles had.
+  expansion expanded() const;
+  /// The IDs of its custom volumes, by device.
+  config_map volume_ids() const;
 };
 outcome<stored_index> read_stored_index(job_run& run, const std::string& id);
-/// The request that imports the stored instance as it is.
+/// The requests that import the stored instance or volume as it is.
 outcome<import_backup> instance_import_of(const job_run& run, const stored_index& index, const std::string& project);
+outcome<import_volume_backup> volume_import_of(const job_run& run, const stored_index& index,
+                                               const std::string& project);
+void set_imported_settings(import_backup& request, const std::vector<std::string>& profiles, const config_map& config,
+                           const device_map& devices);
+
+// backup_restore.cpp
+
 outcome<void> restore_stored(job_run& run, const std::string& id, const message<schema::StoredBackupPost>& as);
+
+// backup_files.cpp
+
+outcome<void> list_stored_directory(job_run& run, const list_stored_files& request,
+                                    const std::function<void(list_stored_files::reply_type)>& reply);
 outcome<void> list_stored(job_run& run, const list_stored_backups& request,
                           const std::function<void(list_stored_backups::reply_type)>& reply);
 /// The path is the guest's. In a backup of the configuration, it names one of that backup's files. Writes the content
@@ -66,6 +140,7 @@ outcome<void> send_stored_file(job_run& run, const read_stored_file& request,
 // backup_verify.cpp
 
 outcome<void> verify_backups(job_run& run);
+outcome<void> drill_backups(job_run& run);
 /// Deletes the instances that an interrupted verification of the job has left.
 outcome<void> delete_verifications(job_run& run);
 

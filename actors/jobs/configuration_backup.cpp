@@ -1,10 +1,14 @@
 #include "actors/config/server_keys.hpp"
 #include "actors/daemon/server.hpp"
 #include "actors/jobs/backups.hpp"
+#include "actors/jobs/recovered_pools.hpp"
+#include "actors/projects/instance_admission.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/members.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "actors/resources/hooks.hpp"
+#include "actors/resources/planner.hpp"
 #include "actors/store/restore_plan.hpp"
 #include "backends/backup/stored_volume.hpp"
 #include "backends/host/replace_file.hpp"
@@ -24,15 +28,10 @@ namespace {
 constexpr const char *database_file = "backup/cluster.backup", *server_file = "backup/server.json";
 constexpr const char* certificate_files[] = {"server.key", "server.crt"}; // the certificate makes the pair count
 
-/// The config with which a pool is created on this host.
-config_map new_pool_config(config_map config, const std::string& name) {
-  auto source = std::string{get(config, "volatile.initial_source", get(config, "source"))};
-  std::erase_if(config,
-                [](auto& entry) { return entry.first.starts_with("volatile.") || entry.first == "source.wipe"; });
-  config.erase("source");
-  bool was_chosen_by_server = source.ends_with("/disks/" + name + ".img") || source.ends_with("/storage-pools/" + name);
-  if (!was_chosen_by_server && !source.empty()) config["source"] = source;
-  return config;
+std::string id_in_backup(const cluster_backup& backup, const record_key& of) {
+  const auto& ids = backup.records_of(table::resource_ids);
+  auto found = ids.find(id_key(of));
+  return found == ids.end() ? "" : versioned_id::parse(found->second).id;
 }
 
 /// The member that had each instance and volume of the backup, if this cluster has a member of that name.
@@ -62,14 +61,16 @@ config_map creation_times(const cluster_backup& backup) {
 
 /// The titles that the configuration has for the subjects of stored backups, by the backup's ID. A rename changes them.
 config_map titles_of_backups(const cluster_backup& backup, const std::vector<stored_backup>& stored) {
-  std::multimap<std::string, std::string> titles; // by origin
-  for (auto& [key, bytes] : backup.records_of(table::instances))
-    titles.emplace(backup_origin(spec_record::from_bytes(bytes)), "instance " + key);
-  for (auto& [key, bytes] : backup.records_of(table::custom_volumes))
-    titles.emplace(backup_origin(volume_record::from_bytes(bytes)), "storage volume " + key);
+  std::multimap<std::string, std::string> titles; // by ID, and by origin
+  for (auto [where, noun] : {std::pair{table::instances, "instance "}, {table::custom_volumes, "storage volume "}})
+    for (const auto& [key, bytes] : backup.records_of(where))
+      for (const auto& known_as : {id_in_backup(backup, {where, key}), backup_origin(where, bytes)})
+        if (!known_as.empty()) titles.emplace(known_as, noun + key);
   config_map out;
-  for (auto& one : stored)
-    if (one.of.type != "server" && titles.count(one.of.origin) == 1) out[one.id] = titles.find(one.of.origin)->second;
+  for (const auto& one : stored)
+    if (const auto& known_as = one.of.id.empty() ? one.of.origin : one.of.id;
+        one.of.type != "server" && titles.count(known_as) == 1)
+      out[one.id] = titles.find(known_as)->second;
   return out;
 }
 
@@ -78,6 +79,7 @@ std::string as_paused_job(const std::string& bytes) {
   auto job = message<schema::JobSpec>::from_bytes(bytes);
   auto config = config_in(job);
   config["paused"] = "true";
+  config.erase("claim");
   return std::string{with_config(job, config).bytes()};
 }
 
@@ -98,11 +100,14 @@ public:
     add_server_keys(server);
     std::vector<std::string> created;
     auto succeeds = [&](missing_part& part) {
-      if ((part.result = part.create())) created.push_back(part.title);
+      if ((part.result = run_.is_dry ? part.validate() : part.create())) created.push_back(part.title);
       return part.result.has_value();
     };
     while (!run_.context.is_cancelled() && parts_.remove_if(succeeds) > 0) continue;
     for (auto& part : parts_) run_.note("Cannot restore the " + part.title, part.result);
+    if (adopts_) run_.note("The surviving pools", adopt_pool_contents(run_, adopted_));
+    run_.context.metadata["adopted"] = dump_json(nlohmann::json(adopted_));
+    run_.context.metadata["obstacles"] = dump_json(nlohmann::json(obstacles()));
     run_.context.metadata["created"] = dump_json(nlohmann::json(created));
     run_.context.metadata["missing"] = dump_json(nlohmann::json(data_missing_from(records(), backup_)));
     run_.context.metadata["members"] = dump_json(nlohmann::json(former_members(records(), backup_)));
@@ -114,6 +119,7 @@ private:
   struct missing_part {
     std::string title;
     std::function<outcome<void>()> create;
+    std::function<outcome<void>()> validate = [] { return outcome<void>{}; };
     outcome<void> result = {};
   };
 
@@ -126,19 +132,52 @@ private:
   void add_pools() {
     for (auto& [name, bytes] : backup_.records_of(table::pools)) {
       if (records().get(table::pools, name)) continue;
-      auto post = message<schema::PoolSpec>::from_bytes(bytes).read([](schema::PoolSpec::Reader was) {
-        return message<schema::PoolsPost>::make([&](schema::PoolsPost::Builder pool) {
-          pool.setName(was.getName());
-          pool.setDescription(was.getDescription());
-          pool.setDriver(was.getDriver());
-          auto config = new_pool_config(to_map(was.getConfig()), text(was.getName()));
-          fill(pool.initConfig(count(config)), config);
-        });
-      });
-      parts_.push_back({"storage pool " + name, [this, post] {
-                          return request(role::pools, envelope<schema::PoolsPost>{post, run_.head_in("default")});
-                        }});
+      auto pool = plan_recovered_pool(run_, message<schema::PoolSpec>::from_bytes(bytes), adopts_);
+      adopted_.insert(adopted_.end(), pool.contents.begin(), pool.contents.end());
+      auto create = [this, pool, record = write{table::pools, name, bytes}] {
+        return assume(record, create_recovered_pool(run_, pool));
+      };
+      parts_.push_back(
+          {"storage pool " + name + (pool.has_survived ? " (it has survived, with its data)" : ""), create, create});
     }
+  }
+
+  /// A dry run goes on as if the record had been created.
+  outcome<void> assume(const write& record, const outcome<void>& valid) {
+    if (valid && run_.is_dry) planned_.push_back(record);
+    return valid;
+  }
+
+  /// Why instances and volumes of the configuration cannot be restored, by title. The data of a missing pool may have
+  /// survived, so an older copy must not take its place in another pool.
+  config_map obstacles() const {
+    auto then = records();
+    auto planned = planned_;
+    config_map out;
+    auto check_pool = [&](auto record) {
+      return then.get(table::pools, view(record.getPool()))
+                 ? outcome<void>{}
+                 : fail(fault::not_found, "Its pool " + text(record.getPool()) + " is missing");
+    };
+    for (const auto& [key, bytes] : backup_.records_of(table::custom_volumes))
+      planned.push_back(put(table::custom_volumes, key, changed(volume_record::from_bytes(bytes), [&](auto v) {
+                              v.setLocation(own_location(then));
+                            })));
+    then.add(planned);
+    for (const auto& [key, bytes] : backup_.records_of(table::custom_volumes))
+      if (auto valid = volume_record::from_bytes(bytes).read(check_pool); !valid)
+        out["storage volume " + key] = valid.error().message;
+    for (const auto& [key, bytes] : backup_.records_of(table::instances)) {
+      auto valid = spec_record::from_bytes(bytes).read([&](schema::InstanceSpec::Reader s) {
+        if (!run_.is_dry || !check_pool(s)) return check_pool(s);
+        instance_draft draft{s.getProject(),        s.getName(),           s.getType(), to_vector(s.getProfiles()),
+                             to_map(s.getConfig()), to_map(s.getDevices())};
+        draft.carried_over = true;
+        return admit(then, run_.context.head->who, draft).map([](auto&&) {});
+      });
+      if (!valid) out["instance " + key] = valid.error().message;
+    }
+    return out;
   }
 
   /// The server creates the project default, and each project's profile default. Whether that one is still untouched.
@@ -168,22 +207,31 @@ private:
     if (!exists) names.pop_back();
     auto stored = id.kind->type == "sink" ? with_secrets_in_config(bytes) : bytes;
     if (is_job_table(table_of(*id.kind))) stored = as_paused_job(bytes);
-    return request(role::resources, read_spec(*id.kind, stored, [&](capnp::DynamicStruct::Reader spec) {
-                     return change_resource{run_.head_in(id.kind->in_project() ? id.project : "default"),
-                                            *id.kind,
-                                            exists ? change_verb::UPDATE : change_verb::CREATE,
-                                            {.names = names, .body = spec}};
-                   }));
+    auto head = std::make_shared<header>(*run_.head_in(id.kind->in_project() ? id.project : "default"));
+    if (!is_job_table(table_of(*id.kind))) head->former_id = id_in_backup(backup_, id.place());
+    auto change = read_spec(*id.kind, stored, [&](capnp::DynamicStruct::Reader spec) {
+      return change_resource{
+          head, *id.kind, exists ? change_verb::UPDATE : change_verb::CREATE, {.names = names, .body = spec}};
+    });
+    if (!run_.is_dry) return request(role::resources, change);
+    return run_.context.blocking([&] {
+      auto then = records();
+      then.add(planned_);
+      return plan_resource(run_.with, then, change).map([](auto&&) {});
+    });
   }
 
   void add_resources(const resource_kind& kind) {
     // A job that ran now would store the incomplete server as its latest backup.
-    if (kind.type == "backup_job" && !run_.setting("user.troupe.recovering").empty()) return;
+    if (kind.type == "backup_job" && is_recovering_ && !run_.is_dry) return;
     for (auto& [key, bytes] : backup_.records_of(table_of(kind))) {
       auto id = resource_id::of_key(kind, key);
       auto now = unchanged(records(), table_of(kind), key).value;
       if (now && (!is_untouched_default(id, *now) || is_untouched_default(id, bytes))) continue;
-      parts_.push_back({kind.noun() + ' ' + key, [this, id, &was = bytes] { return create_resource(id, was); }});
+      auto create = [this, id, &was = bytes] {
+        return assume({id.place().first, id.key(), was}, create_resource(id, was));
+      };
+      parts_.push_back({kind.noun() + ' ' + key, create, create});
     }
   }
 
@@ -226,6 +274,10 @@ private:
   job_run& run_;
   const cluster_backup& backup_;
   std::list<missing_part> parts_;
+  const bool is_recovering_ = !run_.setting("user.troupe.recovering").empty(),
+             adopts_ = is_recovering_ && !is_clustered(records());
+  std::vector<std::string> adopted_;
+  std::vector<write> planned_;
 };
 
 } // namespace
@@ -239,13 +291,17 @@ outcome<void> store_configuration(job_run& run) {
   });
   for (auto* file : certificate_files)
     if (auto content = read_whole_file(run.with.dir.path + '/' + file)) server[file] = *content;
-  std::vector<restic_mount> files;
+  backup_content content;
+  auto& files = content.mounts;
   files.push_back(TRY(text_mount("backup/index.yaml", "type: server\n")));
   files.push_back(TRY(text_mount(database_file, encode_cluster_backup(run.with.db.read()))));
   files.push_back(TRY(text_mount(server_file, dump_json(server, {.indent = 2}))));
-  backup_identity of{
-      .host = run.setting("host"), .job = run.job.name, .type = "server", .origin = backup_origin(run.job)};
-  return in_repository(run, store_backup, of, files, UINT64_MAX, nullptr).map([](auto&&) {});
+  backup_identity of{.host = run.setting("host"),
+                     .job = run.job.name,
+                     .type = "server",
+                     .origin = backup_origin(run.job),
+                     .server = installation_id(run.context.records())};
+  return in_repository(run, store_backup, of, content, nullptr).map([](auto&&) {});
 }
 
 outcome<void> restore_configuration(job_run& run, const std::string& id) try {

@@ -2,6 +2,7 @@
 
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/project_homes.hpp"
 #include "messages/boolean.hpp"
 #include "messages/try.hpp"
@@ -77,31 +78,42 @@ bool selects_instance(const config_map& job, const std::string& project, const s
          has_matching_key(get(job, "match"), config);
 }
 
+std::vector<record_key> backup_selection::all() const {
+  std::vector<record_key> out;
+  for (auto where : {table::instances, table::custom_volumes})
+    for (const auto& key : where == table::instances ? instances : volumes) out.emplace_back(where, key);
+  return out;
+}
+
+volume_place volume_of_disk(const snapshot& records, std::string_view project, const config_map& disk) {
+  auto source = get(disk, "source");
+  return {home_of(records, project, feature::volumes), std::string{get(disk, "pool")},
+          std::string{source.substr(0, source.find('/'))}};
+}
+
 bool is_verification(schema::InstanceSpec::Reader instance) {
-  return view(instance.getProject()) == "default" && view(instance.getName()).starts_with(verification_prefix) &&
+  auto project = view(instance.getProject());
+  return (project.starts_with(drill_prefix) ||
+          (project == "default" && view(instance.getName()).starts_with(verification_prefix))) &&
          to_map(instance.getConfig()).contains(verification_key);
 }
 
 backup_selection select_for_backup(const snapshot& records, const job_record& job) {
   backup_selection out;
   bool names_instances = job.config.contains("instances"), names_volumes = job.config.contains("volumes");
-  bool is_empty = true; // on all members
-  std::set<std::string> attached;
   expander expanded{records};
   // The volume of another member's instance may be this member's.
   records.scan(table::instances, "", [&](std::string_view key, std::string_view bytes) {
     spec_record::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
       auto effective = expanded(spec);
       auto project = text(spec.getProject());
+      for (auto& [name, device] : effective.devices)
+        if (is_custom_disk(device)) out.users[volume_of_disk(records, project, device).key()].emplace(key);
       if ((names_volumes && !names_instances) || is_verification(spec) ||
           !selects_instance(job.config, project, text(spec.getName()), effective.config))
         return;
-      is_empty = false;
+      out.everywhere.emplace(table::instances, key);
       if (expanded.members().is_here(view(spec.getLocation()))) out.instances.emplace_back(key);
-      for (auto& [name, device] : effective.devices)
-        if (is_custom_disk(device))
-          attached.insert(in_project(home_of(records, project, feature::volumes),
-                                     in_project(get(device, "pool"), split(get(device, "source"), '/').front())));
     });
     return true;
   });
@@ -116,12 +128,17 @@ backup_selection select_for_backup(const snapshot& records, const job_record& jo
         (names_volumes || !names_instances) && matches_any(patterns, spellings) &&
         matches_names(get(job.config, "projects"), where.project) &&
         has_matching_key(get(job.config, "match"), volume.read([](auto v) { return to_map(v.getConfig()); }));
-    bool goes_along = attached.contains(key) && matches_any(joined(exclusions, ","), spellings);
-    if (!(is_named || goes_along) || !check_not_server_volume(volume)) continue;
-    is_empty = false;
+    bool goes_along = std::ranges::any_of(out.users[key],
+                                          [&](auto& user) {
+                                            return out.everywhere.contains({table::instances, user});
+                                          }) &&
+                      matches_any(joined(exclusions, ","), spellings);
+    if (!(is_named || goes_along) || !check_not_server_volume(volume) || is_in_drill(where.project, config_in(volume)))
+      continue;
+    out.everywhere.emplace(table::custom_volumes, key);
     if (own_volume(records, key)) out.volumes.push_back(key);
   }
-  out.completeness = check_backup_selection(records, job.config, is_empty);
+  out.completeness = check_backup_selection(records, job.config, out.everywhere.empty());
   return out;
 }
 

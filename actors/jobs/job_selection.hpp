@@ -23,11 +23,23 @@ struct backup_selection {
   std::vector<std::string> instances, volumes; // the keys of their records
   /// An error if the job selects nothing on any member, or lists a name that does not exist.
   outcome<void> completeness;
+  std::set<record_key> everywhere;                    // on all members
+  std::map<std::string, std::set<std::string>> users; // by volume: all instances that have it
+
+  std::vector<record_key> all() const;
 };
 /// What a backup job stores on this server or member.
 backup_selection select_for_backup(const snapshot& records, const job_record& job);
 
-/// An instance that a verification has restored. It is in the project default.
+/// The custom volume that a disk of an instance in that project names.
+volume_place volume_of_disk(const snapshot& records, std::string_view project, const config_map& disk);
+
+/// The copies of a drill are in a project with this prefix.
+inline constexpr const char* drill_prefix = "drill-";
+inline bool is_in_drill(std::string_view project, const config_map& config) {
+  return project.starts_with(drill_prefix) && config.contains(verification_key);
+}
+/// An instance of a drill, or one that a verification has restored in the project default.
 inline constexpr const char* verification_prefix = "verify-";
 bool is_verification(schema::InstanceSpec::Reader instance);
 

@@ -46,7 +46,11 @@ std::optional<int64_t> scheduled_after(const job_record& job, const char* key, i
 }
 
 std::optional<int64_t> overdue_at(const job_record& job, const job_state& state) {
-  auto due = scheduled_after(job, "schedule", state.read([](auto s) { return s.getRun().getSucceededAt(); }));
+  return overdue_at(job, state.read([](auto s) { return s.getRun().getSucceededAt(); }));
+}
+
+std::optional<int64_t> overdue_at(const job_record& job, int64_t last_success) {
+  auto due = scheduled_after(job, "schedule", last_success);
   auto grace = value_or_default(hooks_of(*job.kind).keys, job.config, "schedule.grace");
   return due ? std::optional{later_by(*due, grace).value_or(*due)} : due;
 }
@@ -54,6 +58,7 @@ std::optional<int64_t> overdue_at(const job_record& job, const job_state& state)
 job_state shown_job_state(const snapshot& records, const job_record& job, member_id member) {
   auto stored = stored_job_state(records, job, member);
   return changed(stored, [&](schema::JobState::Builder state) {
+    state.setPassword("");
     state.setLocation(shown_location(records, location_of_member(std::max(member, first_member))));
     if (!is_paused(job)) state.setNextRunAt(scheduled_after(job, "schedule", now_ns()).value_or(0) * second_ns);
     state.setOverdue(overdue_at(job, stored).value_or(INT64_MAX) <= now_seconds());
@@ -99,7 +104,7 @@ outcome<void> trim_secrets(std::span<const config_key> keys, config_map& config)
 outcome<void> settle_job_config(resource_change& change, const config_map& config) {
   if (auto condition = get(config, "match"); !condition.empty() && !condition.starts_with("user."))
     return fail(fault::invalid, "The key match must be user.KEY or user.KEY=VALUE");
-  for (auto* key : {"schedule", "verify.schedule"})
+  for (auto* key : {"schedule", "verify.schedule", "prune.schedule", "drill.schedule"})
     if (TRY(schedule::parse(get(config, key))).at_startup())
       return fail(fault::invalid, std::string{"The key "} + key + " of a job cannot have @startup");
   fill(change.after.as<schema::JobSpec>().initConfig(count(config)), config);

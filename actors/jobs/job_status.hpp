@@ -14,6 +14,15 @@ bool runs_here(const snapshot& records, const job_record& job);
 std::optional<int64_t> scheduled_after(const job_record& job, const char* key, int64_t ns);
 /// From when on the job is overdue unless it succeeds, in seconds.
 std::optional<int64_t> overdue_at(const job_record& job, const job_state& state);
+std::optional<int64_t> overdue_at(const job_record& job, int64_t last_success);
+
+/// Of a reader or builder of a job's state.
+template <class State>
+auto result_of_action(State state, std::string_view action) {
+  if (action == "verify") return state.getVerify();
+  if (action == "prune") return state.getPrune();
+  return action == "drill" ? state.getDrill() : state.getRun();
+}
 
 /// As clients see it: with its member's name, its next run, and whether it is overdue.
 job_state shown_job_state(const snapshot& records, const job_record& job, member_id member);

@@ -13,7 +13,7 @@ struct job_request_head {
   std::string job;
 };
 
-/// Runs, verifies or fails over now. `type`: "backup_job" or "replication_job".
+/// Starts an action now. `type`: "backup_job" or "replication_job".
 struct start_job_action : job_request_head {
   using reply_type = operation_record;
   std::string type;
@@ -25,11 +25,12 @@ struct list_stored_backups : job_request_head {
   static constexpr std::chrono::minutes patience{15};
 };
 
-/// Restores the backup; without `as`, deletes it.
+/// Restores or pins the backup; without `as` and `is_pinned`, deletes it.
 struct use_stored_backup : job_request_head {
   using reply_type = operation_record;
   std::string id;
   std::optional<message<schema::StoredBackupPost>> as;
+  std::optional<bool> is_pinned = {};
 };
 
 struct stored_file {
@@ -40,6 +41,17 @@ struct read_stored_file : job_request_head {
   using reply_type = stored_file;
   static constexpr std::chrono::minutes patience{15};
   std::string id, path;
+};
+
+struct list_stored_files : job_request_head {
+  using reply_type = std::vector<message<schema::StoredFile>>;
+  static constexpr std::chrono::minutes patience{15};
+  std::string id, path;
+};
+
+struct report_replicas {
+  using reply_type = void;
+  message<schema::ReplicaReport> report;
 };
 
 /// The BACKUPS actor: serves these requests, starts the backup and replication jobs that are due on this member, and

@@ -13,15 +13,17 @@ int64_t source_created_at(const nlohmann::json& source) {
   return from_rfc3339(source.value("created_at", "")).value_or(0);
 }
 
-/// 0: it is not a replica.
-int64_t replica_updated_at(const spec_record& instance) {
-  auto config = config_in(instance);
-  return config.contains(replica_job_key) ? from_rfc3339(get(config, replica_time_key)).value_or(0) : 0;
+std::optional<replica_state> standby_state(const snapshot& records, const job_record& job, const record_key& of) {
+  auto found = find_replica(records, job, of);
+  return found && !found->has_failed_over ? found : std::nullopt;
 }
 
-bool has_run_since_update(const snapshot& records, const spec_record& instance) {
-  auto status = instance.read([&](auto s) { return shown_status_of(records, s); });
-  return status.read([&](auto s) { return s.getMonitor() > 0 || s.getLastUsedAt() > replica_updated_at(instance); });
+record_key key_of_replica(const spec_record& instance) {
+  return {table::instances, instance.read([](auto s) { return in_project(view(s.getProject()), view(s.getName())); })};
+}
+
+std::string origin_shown_by(const nlohmann::json& source) {
+  return source.value("config", config_map{})[replica_origin_key];
 }
 
 bool can_write_volume(const snapshot& records, schema::InstanceSpec::Reader instance, const volume_place& where) {
@@ -33,10 +35,9 @@ bool can_write_volume(const snapshot& records, schema::InstanceSpec::Reader inst
 
 // If the replica has no origin yet, its source must be older than its data.
 template <class Schema>
-bool has_replica_origin(const message<Schema>& replica, const std::string& origin, const nlohmann::json& source,
-                        int64_t updated_at) {
-  if (auto config = config_in(replica); config.contains(replica_origin_key))
-    return config[replica_origin_key] == origin;
+bool has_replica_origin(const message<Schema>& replica, const replica_state& state, const std::string& origin,
+                        const nlohmann::json& source, int64_t updated_at) {
+  if (!state.origin.empty()) return state.origin == origin;
   return source_created_at(source) <= std::max(updated_at, replica.read([](auto r) { return r.getCreatedAt(); }));
 }
 
@@ -60,23 +61,23 @@ std::string source_volume_origin(const nlohmann::json& source, const std::string
   return created_at > 0 ? to_rfc3339(created_at) : in_project(source.value("project", ""), pool);
 }
 
-bool is_replica_of_job(schema::InstanceSpec::Reader instance, const std::string& job) {
-  auto config = to_map(instance.getConfig());
-  auto created_at = to_rfc3339(instance.getCreatedAt());
-  return get(config, replica_job_key) == job && get(config, replica_creation_key, created_at) == created_at;
+bool has_run_since(const snapshot& records, const spec_record& instance, int64_t time) {
+  auto status = instance.read([&](auto s) { return shown_status_of(records, s); });
+  return status.read([&](auto s) { return s.getMonitor() > 0 || s.getLastUsedAt() > time; });
 }
 
-outcome<void> check_instance_replica(const snapshot& records, const spec_record& replica, const std::string& job,
+outcome<void> check_instance_replica(const snapshot& records, const spec_record& replica, const job_record& job,
                                      const nlohmann::json& source, bool keeps_macs) {
-  if (!replica.read([&](auto s) { return is_replica_of_job(s, job); }))
+  auto state = standby_state(records, job, key_of_replica(replica));
+  if (!state)
     return fail(fault::already_exists, "An instance of that name exists here, and is not a replica of this job");
   auto config = config_in(replica);
   auto advice = std::string{". Delete the replica, or rename it and unset its key "} + replica_job_key;
-  bool is_same = has_replica_origin(replica, source_instance_origin(source), source, replica_updated_at(replica)) ||
-                 get(config, replica_origin_key) == to_rfc3339(source_created_at(source));
-  if (!is_same || (keeps_macs && !config.contains(replica_origin_key) && has_other_macs(config, source)))
+  bool is_same = has_replica_origin(replica, *state, source_instance_origin(source), source, state->updated_at) ||
+                 state->origin == to_rfc3339(source_created_at(source));
+  if (!is_same || (keeps_macs && state->origin.empty() && has_other_macs(config, source)))
     return fail(fault::already_exists, "The replica has the data of another instance of that name" + advice);
-  if (has_run_since_update(records, replica))
+  if (has_run_since(records, replica, state->updated_at))
     return fail(fault::wrong_state, "The replica was started here, and may have data of its own" + advice);
   if (!is_true(get(config, start_protection)))
     return fail(fault::wrong_state,
@@ -84,23 +85,35 @@ outcome<void> check_instance_replica(const snapshot& records, const spec_record&
   return {};
 }
 
-outcome<void> check_volume_replica(const snapshot& records, const volume_record& replica, const std::string& job,
+outcome<void> check_volume_replica(const snapshot& records, const volume_record& replica, const job_record& job,
                                    const nlohmann::json& source, const std::string& pool) {
   auto where = place_of(replica);
   auto title = "The volume \"" + where.name + "\" ";
-  if (get(config_in(replica), replica_job_key) != job)
-    return fail(fault::already_exists, title + "exists here, and is not a replica of this job");
+  auto state = standby_state(records, job, {table::custom_volumes, where.key()});
+  if (!state) return fail(fault::already_exists, title + "exists here, and is not a replica of this job");
   int64_t updated_at = 0;
   for (auto& user : instances_with_volume(records, where)) {
-    updated_at = std::max(updated_at, replica_updated_at(user));
-    if (content_of(replica) != "iso" && has_run_since_update(records, user) &&
+    auto of_user = standby_state(records, job, key_of_replica(user)).value_or(replica_state{}).updated_at;
+    updated_at = std::max(updated_at, of_user);
+    if (content_of(replica) != "iso" && has_run_since(records, user, of_user) &&
         user.read([&](auto s) { return can_write_volume(records, s, where); }))
       return fail(fault::wrong_state, title + "may have data of the instance " + user.read([](auto s) {
         return text(s.getName());
       }) + ", which was started here. Rename the volume to keep it, or detach it to overwrite it");
   }
-  if (has_replica_origin(replica, source_volume_origin(source, pool), source, updated_at)) return {};
+  if (has_replica_origin(replica, *state, source_volume_origin(source, pool), source, updated_at)) return {};
   return fail(fault::already_exists, title + "here has the data of another volume of that name. Rename one of them");
+}
+
+bool is_same_instance(const spec_record& here, const nlohmann::json& source) {
+  auto config = config_in(here);
+  auto origin = source_instance_origin(source), uuid = config["volatile.uuid"];
+  return config[replica_origin_key] == origin || uuid == origin || (!uuid.empty() && uuid == origin_shown_by(source));
+}
+
+bool is_same_volume(const volume_record& here, const nlohmann::json& source, const std::string& pool) {
+  return config_in(here)[replica_origin_key] == source_volume_origin(source, pool) ||
+         origin_shown_by(source) == to_rfc3339(here.read([](auto v) { return v.getCreatedAt(); }));
 }
 
 } // namespace troupe

@@ -12,6 +12,9 @@ outcome<void> run_replication(job_run& run);
 
 /// Turns replicas into ordinary instances, and starts those whose source was running. If the source answers, its
 /// instance is first stopped, protected from starts, and replicated once more.
-outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePost>& request);
+outcome<void> fail_over_replicas(job_run& run);
+
+/// Starts copies of the replicas on an isolated network.
+outcome<void> drill_replicas(job_run& run);
 
 } // namespace troupe

@@ -1,213 +1,230 @@
 #include "actors/jobs/job_selection.hpp"
 #include "actors/jobs/replicator.hpp"
 #include "actors/records/location.hpp"
-#include "actors/records/member_parts.hpp"
 #include "messages/json_text.hpp"
+#include "messages/time.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {
 
-/// Without a `job`, its volumes are no replicas any more, so that no run overwrites them.
-outcome<void> mark_volumes(job_run& run, const std::string& project, const spec_record& replica,
-                           const std::string& job) {
-  auto devices = replica.read([&](auto s) { return expand(run.with.db.read(), s).devices; });
-  for (auto& entry : devices) {
-    if (!is_custom_disk(entry.second)) continue;
-    auto where = place_of(run.with.db.read(), *run.head_in(project), std::string{get(entry.second, "pool")},
-                          std::string{split(get(entry.second, "source"), '/').front()});
-    TRY(set_replica_volume_key(run, where, replica_job_key, job));
-  }
-  return {};
-}
-
-outcome<void> promote_replica(job_run& run, const std::string& project, const std::string& name) {
-  auto spec = own_instance(run.with.db.read(), in_project(project, name));
-  if (!spec) return fail(fault::not_found, "Instance not found");
-  TRY(mark_volumes(run, project, *spec, ""));
-  auto config = config_in(*spec);
-  bool starts = get(config, replica_status_key) != "Stopped";
-  for (auto* key : {replica_job_key, replica_status_key, replica_creation_key, start_protection}) config.erase(key);
-  config[failed_over_key] = run.job.name;
-  TRY(set_replica_config(run, *spec, config));
-  if (!starts) return {};
-  auto start = change_to(project, "start");
-  start.head = run.head_in(project);
-  return run.perform(role::instances, letter_to_instance{{project, name}, start});
-}
-
-/// Makes it the replica `before` again, unless it has run since.
-outcome<void> demote_replica(job_run& run, const to_instance& replica, const spec_record& before) {
-  auto has_run = [&] {
-    return before.read([&](auto s) { return shown_status_of(run.with.db.read(), s); }).read([](auto s) {
-      return s.getLastUsedAt() > 0 || s.getMonitor() > 0;
-    });
-  };
-  if (!has_run()) TRY(set_replica_config(run, before, config_in(before))); // which prevents a start
-  if (has_run()) return fail(fault::wrong_state, "it has run here");
-  if (run.setting("source.address").empty()) return {}; // within a cluster, the volumes are the originals
-  return mark_volumes(run, replica.project, before, run.job.name);
-}
-
-std::vector<to_instance> replicas_of(const job_run& run, const std::string& patterns, bool also_promoted = false) {
-  std::vector<to_instance> out;
-  each_own_instance(run.with.db.read(), "", [&](auto&, schema::InstanceSpec::Reader spec) {
-    auto name = text(spec.getName());
-    bool has_suffix = run.setting("source.address").empty() && name.ends_with(member_replica_suffix);
-    auto original = name.substr(0, name.size() - (has_suffix ? member_replica_suffix.size() : 0));
-    bool is_promoted = also_promoted && get(to_map(spec.getConfig()), failed_over_key) == run.job.name;
-    if ((is_promoted || is_replica_of_job(spec, run.job.name)) && matches_names(patterns, original))
-      out.push_back({text(spec.getProject()), name});
-  });
+/// The keys of the custom volumes of a replica. Within a cluster, volumes are not replicated.
+std::set<std::string> volumes_of_replica(const job_run& run, const std::string& key) {
+  std::set<std::string> out;
+  auto records = run.context.records();
+  if (auto spec = own_instance(records, key); spec && !run.setting("source.address").empty())
+    for (auto effective = spec->read([&](auto s) { return expand(records, s); });
+         const auto& [name, device] : effective.devices)
+      if (is_custom_disk(device)) out.insert(volume_of_disk(records, instance_at(key).project, device).key());
   return out;
 }
 
-outcome<void> check_have_replicas(const job_run& run, std::vector<std::string> names) {
-  std::erase_if(names, [&](auto& one) {
-    return one.find_first_of("!*?[") != std::string::npos || !replicas_of(run, one, true).empty();
-  });
-  if (names.empty()) return {};
-  return fail(fault::not_found, "The job has no such replica: " + joined(names, ", ") + ". Nothing has failed over");
-}
-
-/// Refuses a failover after which a renamed instance would run twice. `sources`: their origins, by the keys of their
-/// replicas.
-outcome<void> check_none_renamed(const job_run& run, const std::vector<to_instance>& replicas,
-                                 const config_map& sources) {
-  config_map names; // by origin
-  for (auto& [key, origin] : sources) names[origin] = key;
-  for (auto& replica : replicas) {
-    auto key = in_project(replica.project, replica.name);
-    auto spec = own_instance(run.with.db.read(), key);
-    auto origin = spec ? config_in(*spec)[replica_origin_key] : "";
-    if (origin.empty() || sources.contains(key)) continue;
-    if (auto [other, is_first] = names.emplace(origin, key); !is_first)
-      return fail(
-          fault::wrong_state,
-          key + " and " + other->second +
-              " are one instance that was renamed. Run the job if the "
-              "source answers. Then delete the replica with the former name, or name the instances to fail over");
-  }
-  return {};
-}
-
-/// Empty: the two use no custom volume in common.
-std::string common_volume(const job_run& run, const to_instance& one, const to_instance& other) {
-  auto volumes_of = [&, records = run.with.db.read()](const to_instance& replica) {
-    std::set<std::string> out;
-    if (auto spec = own_instance(records, in_project(replica.project, replica.name)))
-      for (auto& [name, device] : spec->read([&](auto s) { return expand(records, s).devices; }))
-        if (is_custom_disk(device))
-          out.insert(place_of(records, *run.head_in(replica.project), std::string{get(device, "pool")},
-                              std::string{split(get(device, "source"), '/').front()})
-                         .key());
-    return out;
+/// No run overwrites what has failed over.
+outcome<void> set_failed_over(const job_run& run, const std::string& key, bool has_failed_over) {
+  auto mark = [&](const record_key& of) -> outcome<void> {
+    auto state = find_replica(run.context.records(), run.job, of);
+    if (!state) return {};
+    state->has_failed_over = has_failed_over;
+    return save_replica(run, of, *state, [&](const snapshot&, const spec_record& replica) {
+      return with_start_protection(replica, !has_failed_over);
+    });
   };
-  for (auto theirs = volumes_of(other); auto& key : volumes_of(one))
-    if (theirs.contains(key)) return key;
-  return {};
+  for (const auto& volume : volumes_of_replica(run, key)) TRY(mark({table::custom_volumes, volume}));
+  return mark({table::instances, key});
+}
+
+/// Makes it a replica again, unless it has run since its last update.
+outcome<void> demote_replica(const job_run& run, const std::string& key, int64_t updated_at) {
+  auto has_run = [&] {
+    auto records = run.context.records();
+    auto spec = own_instance(records, key);
+    return spec && has_run_since(records, *spec, updated_at);
+  };
+  if (!has_run()) TRY(set_failed_over(run, key, false)); // which prevents a start
+  return has_run() ? fail(fault::wrong_state, "it has run here") : outcome<void>{};
 }
 
 // Each server would continue with its own copy of the volume.
-outcome<void> check_not_separated(const job_run& run, const to_instance& replica,
-                                  const std::vector<to_instance>& staying) {
-  if (run.setting("source.address").empty()) return {}; // within a cluster, volumes are not replicated
-  for (auto& other : staying)
-    if (auto volume = common_volume(run, replica, other); !volume.empty())
-      return fail(fault::wrong_state, "The instances " + replica.name + " and " + other.name + " share the volume " +
-                                          volume + ", and can only fail over together");
+outcome<void> check_not_separated(const job_run& run, const std::string& key, const std::set<std::string>& staying) {
+  for (const auto& volume : volumes_of_replica(run, key))
+    for (const auto& other : staying)
+      if (other != key && volumes_of_replica(run, other).contains(volume))
+        return fail(fault::wrong_state, "The instances " + instance_at(key).name + " and " + instance_at(other).name +
+                                            " share the volume " + volume + ", and can only fail over together");
   return {};
 }
 
-struct ready_replica {
-  to_instance replica;
-  const source_instance* stopped_source; // null: the source was not reached
-  bool is_source_protected;
-};
+class replica_failover {
+public:
+  explicit replica_failover(job_run& run) : run_{run} {}
 
-/// An instance that does not start here runs on its source again, unless it shares a volume with another of `all`.
-outcome<void> promote_or_return(job_run& run, std::optional<replicator>& source, const ready_replica& one,
-                                const std::vector<ready_replica>& all) {
-  auto before = own_instance(run.with.db.read(), in_project(one.replica.project, one.replica.name));
-  auto done = promote_replica(run, one.replica.project, one.replica.name);
-  if (done || !before) return done;
-  bool shares = std::ranges::any_of(
-      all, [&](auto& other) { return &other != &one && !check_not_separated(run, one.replica, {other.replica}); });
-  if (one.stopped_source == nullptr || shares)
-    return fail(done.error().code, "It has failed over, but did not start: " + done.error().message);
-  auto back =
-      demote_replica(run, one.replica, *before).and_then([&] { return source->hand_back(*one.stopped_source); });
-  return fail(done.error().code,
-              "It did not start here: " + done.error().message +
-                  (back ? "; it is back on the source" : "; it cannot return to the source: " + back.error().message));
-}
+  // Instances may share a volume, so all sources are stopped and replicated before any replica is promoted.
+  outcome<void> perform() {
+    TRY(convert_replicas(run_));
+    TRY(reach_source());
+    choose();
+    TRY(check_choice());
+    std::erase_if(moving_, [&](const auto& key) { return stays(key, hand_over(key)); });
+    while (std::erase_if(moving_,
+                         [&](const auto& key) { return stays(key, check_not_separated(run_, key, staying_)); }) > 0)
+      continue;
+    std::vector<std::string> promoted;
+    std::ranges::copy_if(moving_, std::back_inserter(promoted), [&](const auto& key) { return finish(key); });
+    run_.context.metadata["failed_over"] = dump_json(results_);
+    if (source_) source_->report_to_source();
+    auto done = run_.result();
+    if (!done && !promoted.empty()) done.error().message += ". These have failed over: " + joined(promoted, ", ");
+    return done;
+  }
+
+private:
+  outcome<void> reach_source() {
+    if (is_forced_) return {};
+    auto found = replication_source::connect(run_);
+    if (found) return source_.emplace(run_, *found).follow_source();
+    if (found.error().code == fault::unavailable) return {};
+    return fail(found.error().code, found.error().message + ". --force fails over without the source");
+  }
+
+  bool is_wanted(const std::string& name) {
+    known_names_.insert(name);
+    return matches_names(run_.patterns(), name);
+  }
+
+  std::vector<to_instance> moving_instances() const {
+    std::vector<to_instance> out;
+    std::ranges::transform(moving_, std::back_inserter(out), instance_at);
+    return out;
+  }
+
+  void choose() {
+    replicas_ = all_replicas(run_);
+    std::vector<to_instance> all;
+    for (const auto& [key, state] : replicas_)
+      if (key.first == table::instances) all.push_back(instance_at(key.second));
+    for (const auto& one : source_ ? source_->selected(all) : std::vector<source_instance>{})
+      sources_.emplace(source_->replica_key(one), one);
+    for (const auto& [key, state] : replicas_)
+      if (key.first == table::instances) choose_replica(key.second, state);
+    for (const auto& [key, one] : sources_)
+      if (!replicas_.contains({table::instances, key}) && is_wanted(one.name)) moving_.insert(key);
+    for (const auto& key : run_.state().read([](auto s) { return to_vector(s.getUnreplicated()); }))
+      if (!source_ && !replicas_.contains({table::instances, key}) &&
+          matches_names(run_.patterns(), source_name_of(run_, key)))
+        run_.note("Instance " + key, no_replica());
+  }
+
+  void choose_replica(const std::string& key, const replica_state& state) {
+    auto name = sources_.contains(key) ? sources_.at(key).name : source_name_of(run_, key);
+    bool wanted = is_wanted(name), is_deleted = source_ ? source_->is_deleted(key) : state.is_source_deleted;
+    if (state.has_failed_over || (is_deleted && std::ranges::count(words_of(run_.patterns()), name) == 0)) {
+      if (wanted)
+        run_.report({"Instance " + key, "skip", state.source_id,
+                     state.has_failed_over ? "It has failed over before"
+                                           : "It was deleted on the source; name it to fail it over"});
+    } else if (wanted || !is_forced_) {
+      (wanted ? moving_ : staying_).insert(key);
+    }
+  }
+
+  static outcome<void> no_replica() { return fail(fault::not_found, "It has no replica yet"); }
+
+  outcome<void> check_choice() const {
+    auto unknown = words_of(run_.patterns());
+    std::erase_if(unknown, [&](const auto& one) {
+      return one.find_first_of("!*?[") != std::string::npos || known_names_.contains(one);
+    });
+    if (!unknown.empty())
+      return fail(fault::not_found,
+                  "The job has no such replica: " + joined(unknown, ", ") + ". Nothing has failed over");
+    if (moving_.empty()) return fail(fault::not_found, "The job has no such replica");
+    for (const auto& key : moving_) TRY(check_not_separated(run_, key, staying_));
+    TRY(check_none_twice());
+    return source_ ? source_->check_no_other_users(moving_instances()) : outcome<void>{};
+  }
+
+  // Older releases gave a renamed instance a second replica, and a new name may be taken here.
+  outcome<void> check_none_twice() const {
+    config_map names, origins = source_ ? source_->origins() : config_map{};
+    for (const auto& [key, origin] : origins) names[origin] = key;
+    for (const auto& [key, state] : replicas_) {
+      if (!moving_.contains(key.second) || state.origin.empty() || origins.contains(key.second)) continue;
+      if (auto [other, is_first] = names.emplace(state.origin, key.second); !is_first)
+        return fail(fault::wrong_state, key.second + " and " + other->second +
+                                            " are one instance that was renamed. Delete the replica that is out of "
+                                            "date, or name the instances to fail over");
+    }
+    return {};
+  }
+
+  outcome<void> hand_over(const std::string& key) {
+    run_.show("Instance " + key);
+    if (sources_.contains(key) && source_->address(sources_.at(key)))
+      return source_->hand_over(sources_.at(key)).map([&](bool is_protected) { stopped_[key] = is_protected; });
+    return replicas_.contains({table::instances, key}) ? outcome<void>{} : no_replica();
+  }
+
+  bool stays(const std::string& key, const outcome<void>& may_move) {
+    if (may_move) return false;
+    run_.note("Instance " + key, may_move);
+    if (stopped_.contains(key)) run_.note("Instance " + key, source_->hand_back(sources_.at(key)));
+    staying_.insert(key);
+    return true;
+  }
+
+  /// An instance that does not start here runs on its source again, unless it shares a volume with another.
+  outcome<void> promote_or_return(const std::string& key, const replica_state& state) {
+    auto start = change_to(instance_at(key).project, "start");
+    start.head = run_.head_in(instance_at(key).project);
+    auto done = set_failed_over(run_, key, true);
+    if (done && state.status != "Stopped")
+      done = run_.perform(role::instances, letter_to_instance{instance_at(key), start});
+    if (done) return done;
+    if (!stopped_.contains(key) || !check_not_separated(run_, key, moving_))
+      return fail(done.error().code, "It has failed over, but did not start: " + done.error().message);
+    auto back =
+        demote_replica(run_, key, state.updated_at).and_then([&] { return source_->hand_back(sources_.at(key)); });
+    return fail(done.error().code, "It did not start here: " + done.error().message +
+                                       (back ? "; it is back on the source"
+                                             : "; it cannot return to the source: " + back.error().message));
+  }
+
+  /// Returns whether it has failed over.
+  bool finish(const std::string& key) {
+    auto found = find_replica(run_.context.records(), run_.job, {table::instances, key});
+    auto state = found.value_or(replica_state{});
+    auto done = run_.is_dry ? outcome<void>{} : found ? promote_or_return(key, state) : no_replica();
+    bool is_stopped = stopped_.contains(key),
+         starts = run_.is_dry && is_stopped ? sources_.at(key).runs() : state.status != "Stopped";
+    auto time = to_rfc3339(state.updated_at / second_ns * second_ns);
+    run_.report(
+        {"Instance " + key, "fail over", state.source_id,
+         (is_stopped ? "with all data of the source" : "with the data of " + time) + (starts ? ", and start it" : "")},
+        done);
+    if (!done || run_.is_dry) return false;
+    results_.push_back({{"project", instance_at(key).project},
+                        {"name", instance_at(key).name},
+                        {"source_stopped", is_stopped},
+                        {"source_protected", is_stopped && stopped_[key]},
+                        {"data_from", time}});
+    return true;
+  }
+
+  job_run& run_;
+  const bool is_forced_ = run_.post.read([](auto p) { return p.getForce(); });
+  std::optional<replicator> source_; // if it answers
+  std::map<record_key, replica_state> replicas_;
+  // All by the keys of the replicas:
+  std::map<std::string, source_instance> sources_;
+  std::set<std::string> moving_, staying_;
+  std::map<std::string, bool> stopped_; // on the source; true: it refuses a start
+  std::set<std::string> known_names_;
+  nlohmann::json results_ = nlohmann::json::array();
+};
 
 } // namespace
 
-outcome<void> fail_over_replicas(job_run& run, const message<schema::JobStatePost>& request) {
-  auto named = request.read([](auto post) { return to_vector(post.getInstances()); });
-  TRY(check_have_replicas(run, named));
-  auto replicas = replicas_of(run, joined(named, ","));
-  if (replicas.empty()) return fail(fault::not_found, "The job has no such replica");
-  auto staying = replicas_of(run, "");
-  std::erase_if(staying, [&](auto& one) {
-    return std::ranges::any_of(replicas, [&](auto& it) { return it.project == one.project && it.name == one.name; });
-  });
-  bool is_forced = request.read([](auto post) { return post.getForce(); });
-  if (is_forced) staying.clear();
-  for (auto& replica : replicas) TRY(check_not_separated(run, replica, staying));
-  std::optional<replicator> work;
-  std::vector<source_instance> sources;
-  if (!is_forced) {
-    auto source = replication_source::connect(run);
-    if (source || source.error().code != fault::unavailable)
-      sources = TRY(work.emplace(run, TRY(source)).selected(replicas));
-  }
-  TRY(check_none_renamed(run, replicas, work ? work->origins() : config_map{}));
-  if (work) TRY(work->check_no_other_users(replicas));
-  // Instances may share a volume, so all sources are stopped and replicated before any replica is promoted.
-  std::vector<ready_replica> ready;
-  for (auto& replica : replicas) {
-    auto title = "Instance " + in_project(replica.project, replica.name);
-    run.show(title);
-    auto original = std::ranges::find_if(
-        sources, [&](auto& one) { return one.project == replica.project && work->replica_name(one) == replica.name; });
-    bool is_reachable = original != sources.end() && work->address(*original);
-    auto done = is_reachable ? work->hand_over(*original) : outcome<bool>{false};
-    run.note(title, done.map([](bool) {}));
-    if (done) ready.push_back({replica, is_reachable ? &*original : nullptr, *done});
-    if (!done) staying.push_back(replica);
-  }
-  auto must_stay = [&](auto& each) {
-    auto together = check_not_separated(run, each.replica, staying);
-    if (together) return false;
-    auto title = "Instance " + in_project(each.replica.project, each.replica.name);
-    run.note(title, together);
-    if (each.stopped_source) run.note(title, work->hand_back(*each.stopped_source));
-    staying.push_back(each.replica);
-    return true;
-  };
-  while (std::erase_if(ready, must_stay) > 0) continue;
-  auto results = nlohmann::json::array();
-  std::vector<std::string> promoted;
-  for (const auto& one : ready) {
-    const auto& [replica, stopped_source, is_source_protected] = one;
-    auto done = promote_or_return(run, work, one, ready);
-    run.note("Instance " + in_project(replica.project, replica.name), done);
-    auto spec = own_instance(run.with.db.read(), in_project(replica.project, replica.name));
-    if (!done || !spec) continue;
-    promoted.push_back(in_project(replica.project, replica.name));
-    results.push_back({{"project", replica.project},
-                       {"name", replica.name},
-                       {"source_stopped", stopped_source != nullptr},
-                       {"source_protected", is_source_protected},
-                       {"data_from", config_in(*spec)[replica_time_key]}});
-  }
-  run.context.metadata["failed_over"] = dump_json(results);
-  auto done = run.result();
-  if (!done && !promoted.empty()) done.error().message += ". These have failed over: " + joined(promoted, ", ");
-  return done;
-}
+outcome<void> fail_over_replicas(job_run& run) { return replica_failover{run}.perform(); }
 
 } // namespace troupe

@@ -18,6 +18,7 @@ constexpr value_form fingerprint_form{"string", "64 hexadecimal digits",
                                       [](std::string_view v) { return v.size() == 64 && from_hex(v).has_value(); }};
 
 constexpr config_key replication_job_keys[] = {
+    {"drill.schedule", forms::times, "", "When everything is started on an isolated network, as a test"},
     {"instances", forms::line, "",
      "Patterns of the source's instance names, separated by commas. A pattern with ! excludes"},
     {"match", forms::line, "", "Select only instances with user.KEY, or user.KEY=VALUE"},
@@ -26,6 +27,8 @@ constexpr config_key replication_job_keys[] = {
     {"pool", forms::line, "",
      "Storage pool of the replicas. If unset, the pool with the name that it has on the source"},
     {"projects", forms::line, "", "Patterns of project names. If unset, all projects"},
+    {"retries", forms::range<0, 10>, "3", "How often a scheduled run is repeated if it fails"},
+    {"retries.delay", forms::span, "10M", "The wait before the first repeat. It doubles for each further one"},
     {"schedule", forms::times, "", "When the replicas are updated"},
     {"schedule.grace", forms::span, "6H", "How long after a scheduled time the job is overdue"},
     {"source.address", source_address_form, "",

@@ -19,7 +19,9 @@ outcome<replication_source> replication_source::connect(job_run& run) {
   outcome<nlohmann::json> about;
   for (auto& address : TRY(parse_listen_addresses(run.setting("source.address"), default_https_port))) {
     out.address_ = address.text;
-    if ((about = out.call("GET", "/1.0")) || about.error().code != fault::unavailable) break;
+    auto answer = out.call("GET", "/1.0"); // another server may have one of the addresses
+    if (answer || about || answer.error().code != fault::unavailable) about = answer;
+    if (about) break;
   }
   if (TRY(about).value("auth", "") != "trusted") {
     auto token = std::string{trimmed(run.setting("source.token"))};
@@ -32,6 +34,7 @@ outcome<replication_source> replication_source::connect(job_run& run) {
     about = out.call("GET", "/1.0");
   }
   out.certificate_ = TRY(about).value("/environment/certificate"_json_pointer, "");
+  out.extensions_ = about->value("api_extensions", std::set<std::string>{});
   return out;
 }
 
@@ -55,7 +58,7 @@ outcome<nlohmann::json> replication_source::call(const char* method, const std::
   if (!peers) return fail(fault::busy, "The server is starting or stopping");
   auto answer = peers->call(run_->context, address_, run_->setting("source.fingerprint"), request);
   if (!answer && answer.error().code == fault::unavailable)
-    return fail(fault::unavailable, "The source does not answer at " + address_ + ", or has another certificate");
+    return fail(fault::unavailable, "The source does not answer at " + address_);
   return answer.and_then(parse_json_text);
 }
 

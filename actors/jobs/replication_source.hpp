@@ -15,6 +15,7 @@ public:
   static outcome<replication_source> connect(job_run& run);
 
   bool is_own_cluster() const { return address_.empty(); }
+  bool has_extension(const std::string& name) const { return is_own_cluster() || extensions_.contains(name); }
   /// Of this cluster: sends the next requests to that member.
   outcome<void> choose_member(const std::string& name);
 
@@ -31,6 +32,7 @@ private:
   job_run* run_;
   std::string address_, certificate_;
   member_facts member_;
+  std::set<std::string> extensions_;
 };
 
 } // namespace troupe

@@ -1,19 +1,26 @@
 #include "actors/jobs/replicator.hpp"
 
+#include "actors/archives/lost_things.hpp"
 #include "actors/config/cloud_init_id.hpp"
 #include "actors/config/volume_content.hpp"
+#include "actors/instances/inherited_ids.hpp"
 #include "actors/jobs/job_selection.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/projects/instance_admission.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/versioned_ids.hpp"
+#include "actors/storage/trash_plans.hpp"
+#include "actors/storage/volume_snapshots.hpp"
 #include "actors/storage/volumes.hpp"
 #include "messages/json_read.hpp"
 #include "messages/percent.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 
 namespace troupe {
 namespace {
@@ -57,51 +64,28 @@ outcome<void> grow_replica(job_run& run, const spec_record& replica, const sourc
   auto devices = enlarged_root(replica.read([&](auto s) { return expand(run.with.db.read(), s).devices; }), of);
   if (devices.empty()) return {};
   devices.merge(replica.read([](auto s) { return to_map(s.getDevices()); }));
-  auto grown = changed(replica, [&](schema::InstanceSpec::Builder s) { fill(s.initDevices(count(devices)), devices); });
-  return set_replica_config(run, grown, config_in(replica));
+  return replica.read([&](schema::InstanceSpec::Reader s) {
+    return update_replica(run, text(s.getProject()), text(s.getName()),
+                          {{"description", text(s.getDescription())},
+                           {"profiles", to_vector(s.getProfiles())},
+                           {"config", to_map(s.getConfig())},
+                           {"devices", devices}});
+  });
 }
 
 } // namespace
-
-outcome<void> set_replica_config(job_run& run, const spec_record& replica, const config_map& config) {
-  return replica.read([&](schema::InstanceSpec::Reader s) {
-    return update_replica(run, text(s.getProject()), text(s.getName()),
-                          {{"architecture", text(s.getArchitecture())},
-                           {"description", text(s.getDescription())},
-                           {"profiles", to_vector(s.getProfiles())},
-                           {"config", config},
-                           {"devices", to_map(s.getDevices())}});
-  });
-}
-
-outcome<void> set_replica_volume_key(const job_run& run, const volume_place& where, const char* key,
-                                     const std::string& value) {
-  return run.context.commit_planned([&](const snapshot& records) -> outcome<batch> {
-    auto volume = TRY(find_volume(records, where));
-    auto config = config_in(volume);
-    config.erase(key);
-    if (!value.empty()) config[key] = value;
-    return batch{{unchanged(records, table::custom_volumes, where.key())},
-                 {put(table::custom_volumes, where.key(), with_config(volume, config))}};
-  });
-}
 
 std::string source_instance::url(const std::string& below) const {
   return in_url(project, "/1.0/instances/" + percent_encoded(name) + below);
 }
 
-outcome<std::vector<source_instance>> replicator::selected(const std::vector<to_instance>& also) {
+std::vector<source_instance> replicator::selected(const std::vector<to_instance>& also) {
   std::vector<source_instance> out;
-  for (auto& shown : TRY(source_.call("GET", "/1.0/instances?recursion=1&all-projects=true"))) {
-    source_instance one{shown};
-    if (matches_names(run_.setting("projects"), one.project)) source_names_.insert(one.name);
-    auto config = shown.value("expanded_config", config_map{});
-    if (config.contains(replica_job_key) || config.contains(verification_key)) continue;
-    listed_.push_back(one);
+  for (const auto& one : listed_)
     if (has_replica_in(also, one) ||
-        (!is_covered_by_cluster(one) && selects_instance(run_.job.config, one.project, one.name, config)))
-      out.push_back(std::move(one));
-  }
+        (!is_covered_by_cluster(one) &&
+         selects_instance(run_.job.config, one.project, one.name, one.shown.value("expanded_config", config_map{}))))
+      out.push_back(one);
   for (auto& one : out)
     for (auto& volume : volumes_of(one)) source_pools_[volume.replica.key()].insert(volume.source_pool);
   return out;
@@ -113,7 +97,7 @@ outcome<void> replicator::check_listed_instances() const {
 
 config_map replicator::origins() const {
   config_map out;
-  for (auto& one : listed_) out[in_project(one.project, replica_name(one))] = source_instance_origin(one.shown);
+  for (auto& one : listed_) out[replica_key(one)] = source_instance_origin(one.shown);
   return out;
 }
 
@@ -139,44 +123,72 @@ std::string replicator::replica_name(const source_instance& of) const {
 
 outcome<void> replicator::replicate(const source_instance& of, const std::string& status) {
   TRY(address(of));
-  auto key = in_project(of.project, replica_name(of));
+  auto key = replica_key(of);
   TRY(check_not_elsewhere(run_.with.db.read(), key));
-  auto before = own_instance(run_.with.db.read(), key);
-  auto had = before ? config_in(*before) : config_map{};
-  if (get(had, failed_over_key) == run_.job.name) {
-    if (auto origin = source_instance_origin(of.shown); get(had, replica_origin_key, origin) != origin)
-      return fail(fault::already_exists, "Another instance of that name has failed over to this server");
-    if (!of.runs()) return {};
-    return fail(fault::wrong_state, "It has failed over to this server, but also runs on the source");
-  }
-  auto started_at = to_rfc3339(now_seconds() * second_ns);
+  auto had = find_replica(run_.with.db.read(), run_.job, {table::instances, key}).value_or(replica_state{});
+  bool awaits_failover = !of.runs() && had.status == stopped_by_failover;
+  replica_state state{source_instance_origin(of.shown),
+                      id_on_source(of.url()),
+                      id_on_source("/1.0/projects/default"),
+                      awaits_failover ? stopped_by_failover : status,
+                      now_ns(),
+                      had.tested_at};
   TRY(check_replicas(of));
-  for (auto& volume : volumes_of(of)) TRY(pull_volume(of.project, volume));
-  TRY(check_instance(of)); // the volumes may have taken hours
-  if (auto now = own_instance(run_.with.db.read(), key)) TRY(grow_replica(run_, *now, of));
-  auto body = settings_of(of);
-  bool awaits_failover = !of.runs() && get(had, replica_status_key) == stopped_by_failover;
-  body["config"][replica_status_key] = awaits_failover ? stopped_by_failover : status;
-  body["config"][replica_time_key] = started_at;
-  auto post = body;
+  for (const auto& volume : volumes_of(of)) {
+    if (!run_.is_dry) TRY(pull_volume(of, volume));
+    run_.report({"Storage volume " + volume.replica.key(), "replicate", id_on_source(volume.url)});
+  }
+  return run_.is_dry ? outcome<void>{} : pull_instance(of, state);
+}
+
+outcome<void> replicator::pull_instance(const source_instance& of, const replica_state& state) {
+  bool to_trash = TRY(check_instance(of)); // the volumes may have taken hours
+  auto before = own_instance(run_.with.db.read(), replica_key(of));
+  TRY(before ? grow_replica(run_, *before, of) : expect_replica(run_, replica_key(of)));
+  auto settings = settings_of(of);
+  config_map config = settings["config"];
+  show_replica_state(config, run_.job.name, state);
+  settings["config"] = config;
+  auto post = settings;
   post.update({{"name", replica_name(of)}, {"type", of.shown.value("type", "")}});
   post["source"] = TRY(source_.offer(of.url()));
   post["source"]["refresh"] = before.has_value();
   auto request = TRY(message_from<schema::CreateInstance>(post));
-  auto begun = TRY(TRY(peers())->receive({request, run_.head_in(of.project)}));
+  auto begun = TRY(TRY(peers())->receive({request, head_for(of.project, of.url(), to_trash)}));
   TRY(run_.context.await(id_of(begun), on_cancel::cancel));
-  auto after = own_instance(run_.with.db.read(), key);
-  if (!after) return fail(fault::not_found, "The replica has been deleted");
-  body["config"][replica_creation_key] = to_rfc3339(after->read([](auto s) { return s.getCreatedAt(); }));
-  for (auto& [name, value] : config_in(*after)) // a refresh keeps the old settings
-    if (name.starts_with("volatile.")) body["config"].emplace(name, value);
-  return update_replica(run_, of.project, replica_name(of), body);
+  TRY(settle_replica(of, state, settings));
+  return before ? outcome<void>{} : expect_replica(run_, "");
+}
+
+// A refresh keeps the old settings. On another server, the replica is the same machine as its source.
+outcome<void> replicator::settle_replica(const source_instance& of, const replica_state& state,
+                                         const nlohmann::json& settings) {
+  auto theirs = of.shown.value("config", config_map{}), identity = identity_keys(theirs);
+  std::erase_if(identity, [](auto& entry) { return entry.first.ends_with(".host_name"); });
+  TRY(save_replica(
+      run_, {table::instances, replica_key(of)}, state, [&](const snapshot& records, const spec_record& replica) {
+        auto config = config_in(with_start_protection(replica, true));
+        if (source_.is_own_cluster()) return with_config(replica, config);
+        config.erase("volatile.apply_template");
+        return with_identity(run_.with, records, with_config(replica, config), identity, shown_id_range(theirs));
+      }));
+  return update_replica(run_, of.project, replica_name(of), settings);
+}
+
+std::shared_ptr<const header> replicator::head_for(const std::string& project, const std::string& url,
+                                                   bool to_trash) const {
+  auto out = std::make_shared<header>(*run_.head_in(project));
+  out->former_id = id_on_source(url);
+  out->to_trash = to_trash;
+  return out;
 }
 
 outcome<bool> replicator::hand_over(const source_instance& of) {
   TRY(address(of));
   if (of.shown.value("ephemeral", false)) return fail(fault::unsupported, "It is ephemeral: a stop would delete it");
   TRY(check_replicas(of));
+  if (run_.is_dry) return replicate(of, "").map([] { return true; });
+  if (!own_instance(run_.with.db.read(), replica_key(of)).has_value()) TRY(replicate(of, of.shown.value("status", "")));
   if (of.runs()) TRY(stop_source(of));
   auto done =
       replicate(of, of.runs() ? stopped_by_failover : "Stopped").and_then([&] { return protect_from_start(of); });
@@ -186,6 +198,7 @@ outcome<bool> replicator::hand_over(const source_instance& of) {
 }
 
 outcome<void> replicator::hand_back(const source_instance& of) {
+  if (run_.is_dry) return {};
   TRY(address(of));
   auto now = TRY(source_.call("GET", of.url()));
   for (auto* key : {start_protection, "boot.autostart"})
@@ -203,17 +216,17 @@ outcome<void> replicator::address(const source_instance& of) {
 }
 
 bool replicator::has_replica_in(const std::vector<to_instance>& replicas, const source_instance& of) const {
-  auto name = replica_name(of);
-  return std::ranges::any_of(replicas, [&](auto& one) { return one.project == of.project && one.name == name; });
+  return std::ranges::any_of(replicas,
+                             [key = replica_key(of)](auto& one) { return in_project(one.project, one.name) == key; });
 }
 
 // The replica notes it first, so that the repeat of an interrupted failover starts it.
 outcome<void> replicator::stop_source(const source_instance& of) {
-  auto replica = own_instance(run_.with.db.read(), in_project(of.project, replica_name(of)));
-  if (!replica) return fail(fault::not_found, "The replica has been deleted");
-  auto config = config_in(*replica);
-  config[replica_status_key] = stopped_by_failover;
-  TRY(set_replica_config(run_, *replica, config));
+  record_key key{table::instances, replica_key(of)};
+  auto state = find_replica(run_.with.db.read(), run_.job, key);
+  if (!state) return fail(fault::not_found, "The replica has been deleted");
+  state->status = stopped_by_failover;
+  TRY(save_replica(run_, key, *state));
   return source_.change("PUT", of.url("/state"), {{"action", "stop"}, {"timeout", source_stop_seconds}});
 }
 
@@ -243,13 +256,12 @@ nlohmann::json replicator::settings_of(const source_instance& of) const {
   auto config = of.shown.value("config", config_map{});
   std::erase_if(config, [&](auto& entry) {
     bool is_kept =
-        entry.first == "volatile.base_image" ||
+        matches_key("volatile.base_image volatile.vsock_id volatile.vm.*",
+                    entry.first) || // the last two mark a VM of LXD
+
         ((entry.first.ends_with(".hwaddr") || entry.first == cloud_init_id_key) && !source_.is_own_cluster());
-    return entry.first == failed_over_key || entry.first == replica_creation_key ||
-           (entry.first.starts_with("volatile.") && !is_kept);
+    return entry.first.starts_with("volatile.") && !is_kept;
   });
-  config[replica_job_key] = run_.job.name;
-  config[replica_origin_key] = source_instance_origin(of.shown);
   config[start_protection] = "true";
   auto devices = of.shown.value("devices", device_map{});
   if (auto pool = run_.setting("pool"); !pool.empty())
@@ -279,46 +291,24 @@ std::vector<replicated_volume> replicator::volumes_of(const source_instance& of)
   return out;
 }
 
-// The source is asked again, because another instance may have got the name since it was listed.
-outcome<void> replicator::check_instance(const source_instance& of) const {
-  auto now = TRY(source_.call("GET", of.url()));
-  if (source_instance_origin(now) != source_instance_origin(of.shown))
-    return fail(fault::busy, "It was replaced on the source during the run");
-  auto records = run_.with.db.read();
-  auto replica = own_instance(records, in_project(of.project, replica_name(of)));
-  if (!replica) return {};
-  return check_instance_replica(records, *replica, run_.job.name, now, !source_.is_own_cluster());
-}
-
-outcome<nlohmann::json> replicator::checked_volume(const replicated_volume& volume) const {
+outcome<void> replicator::pull_volume(const source_instance& of, const replicated_volume& volume) {
+  const auto& project = of.project;
   auto shown = TRY(source_.call("GET", volume.url));
-  auto records = run_.with.db.read();
-  auto replica = find_volume(records, volume.replica);
-  auto& pools = source_pools_.at(volume.replica.key());
-  if (pools.size() > 1 && !(replica && config_in(*replica).contains(replica_origin_key)))
-    return fail(fault::already_exists,
-                "The volumes \"" + volume.replica.name + "\" of the pools " + joined(pools, " and ") +
-                    " would have the same replica. Rename one of them, or unset the job's key pool");
-  if (replica) TRY(check_volume_replica(records, *replica, run_.job.name, shown, volume.source_pool));
-  return shown;
-}
-
-outcome<void> replicator::check_replicas(const source_instance& of) const {
-  TRY(check_instance(of));
-  for (auto& volume : volumes_of(of)) TRY(checked_volume(volume));
-  return {};
-}
-
-outcome<void> replicator::pull_volume(const std::string& project, const replicated_volume& volume) {
-  auto shown = TRY(checked_volume(volume));
-  auto origin = source_volume_origin(shown, volume.source_pool);
+  bool to_trash = TRY(check_volume(of, volume, shown));
+  record_key key{table::custom_volumes, volume.replica.key()};
   auto before = find_volume(run_.with.db.read(), volume.replica);
-  if (before && !config_in(*before).contains(replica_origin_key))
-    TRY(set_replica_volume_key(run_, volume.replica, replica_origin_key, origin));
+  auto tested_at = find_replica(run_.with.db.read(), run_.job, key).value_or(replica_state{}).tested_at;
+  auto url = in_url(shown.value("project", project), volume.url.substr(0, volume.url.find('?')));
+  replica_state state{source_volume_origin(shown, volume.source_pool),
+                      id_on_source(url),
+                      id_on_source("/1.0/projects/default"),
+                      "",
+                      now_ns(),
+                      tested_at};
   auto config = shown.value("config", config_map{});
   std::erase_if(config, [](auto& entry) { return entry.first.starts_with("volatile."); });
-  config[replica_job_key] = run_.job.name;
-  config[replica_origin_key] = origin;
+  show_replica_state(config, run_.job.name, state);
+  if (!before) TRY(expect_replica(run_, key.second));
   auto usual = before && is_disk(content_of(*before)) ? parse_size(usual_disk_size).value_or(0) : UINT64_MAX;
   if (before && content_of(*before) != "iso" && is_larger(config, config_in(*before), usual)) {
     auto size =
@@ -333,29 +323,10 @@ outcome<void> replicator::pull_volume(const std::string& project, const replicat
   post["source"] = TRY(source_.offer(volume.url));
   post["source"]["refresh"] = before.has_value();
   auto request = TRY(message_from<schema::VolumesPost>(post));
-  auto begun = TRY(TRY(peers())->receive(volume.replica.pool, {request, run_.head_in(project)}));
-  return run_.context.await(id_of(begun), on_cancel::cancel);
-}
-
-outcome<void> run_replication(job_run& run) {
-  replicator work{run, TRY(replication_source::connect(run))};
-  size_t replicated = 0;
-  auto selected = TRY(work.selected());
-  run.note("The selection",
-           selected.empty() ? fail(fault::not_found, "The job selects no instance") : work.check_listed_instances());
-  auto replicate = [&](const source_instance& one) {
-    auto title = "Instance " + in_project(one.project, one.name);
-    run.show(title);
-    auto done = work.replicate(one, one.shown.value("status", ""));
-    replicated += done ? 1 : 0;
-    run.note(title, done);
-  };
-  std::vector<job_task> items;
-  items.reserve(selected.size());
-  for (auto& one : selected) items.push_back({[&] { replicate(one); }});
-  run.for_each({"instances", "Replicate the instances"}, "instances", items);
-  run.context.metadata["replicated"] = std::to_string(replicated);
-  return run.result();
+  auto begun = TRY(TRY(peers())->receive(volume.replica.pool, {request, head_for(project, url, to_trash)}));
+  TRY(run_.context.await(id_of(begun), on_cancel::cancel));
+  TRY(save_replica(run_, key, state));
+  return before ? outcome<void>{} : expect_replica(run_, "");
 }
 
 } // namespace troupe

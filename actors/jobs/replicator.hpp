@@ -9,14 +9,14 @@
 
 namespace troupe {
 
-inline constexpr const char* replica_status_key = "user.troupe.replica.status";
-inline constexpr const char* failed_over_key = "user.troupe.failover.job"; // holds the job's name
-inline constexpr std::string_view member_replica_suffix = "-replica";      // names are unique in a cluster
+inline constexpr std::string_view member_replica_suffix = "-replica"; // names are unique in a cluster
 
-outcome<void> set_replica_config(job_run& run, const spec_record& replica, const config_map& config);
-/// An empty value unsets the key.
-outcome<void> set_replica_volume_key(const job_run& run, const volume_place& where, const char* key,
-                                     const std::string& value);
+inline to_instance instance_at(const std::string& key) {
+  return {key.substr(0, key.find('/')), key.substr(key.find('/') + 1)};
+}
+
+/// The name that the replica with this key has on the source.
+std::string source_name_of(const job_run& run, const std::string& key);
 
 /// An instance as the source shows it.
 struct source_instance {
@@ -42,11 +42,21 @@ class replicator {
 public:
   replicator(job_run& run, replication_source source) : run_{run}, source_{std::move(source)} {}
 
+  /// Lists the source's instances, renames the replicas of renamed ones, and marks those of deleted ones. Call it
+  /// first.
+  outcome<void> follow_source();
   /// With the sources of the replicas in `also`, which the job may have ceased to select.
-  outcome<std::vector<source_instance>> selected(const std::vector<to_instance>& also = {});
-  /// Requires a call of `selected`.
+  std::vector<source_instance> selected(const std::vector<to_instance>& also = {});
+  /// Whether the source lacks the instance of that replica.
+  bool is_deleted(const std::string& key) const { return deleted_.contains(key); }
+  /// Of its replica. In a dry run, that may still have its former name.
+  std::string replica_key(const source_instance& of) const;
+  /// Empty if the source has no IDs.
+  std::string id_on_source(const std::string& url) const;
+  /// Tells the source what is replicated, for its backup status. A failure is a warning.
+  void report_to_source() const;
   outcome<void> check_listed_instances() const;
-  /// Of all instances that `selected` has seen, by the keys that their replicas would have.
+  /// Of all instances of the source, by the keys that their replicas would have.
   config_map origins() const;
   /// Refuses to fail these over while an instance that stays on the source uses one of their volumes.
   outcome<void> check_no_other_users(const std::vector<to_instance>& replicas) const;
@@ -69,18 +79,32 @@ private:
   bool is_covered_by_cluster(const source_instance& of) const;
   nlohmann::json settings_of(const source_instance& of) const;
   std::vector<replicated_volume> volumes_of(const source_instance& of) const;
-  outcome<void> check_instance(const source_instance& of) const;
-  /// Returns the volume as the source shows it, if its replica may be written.
-  outcome<nlohmann::json> checked_volume(const replicated_volume& volume) const;
+  outcome<void> read_source_ids();
+  void rename_replicas(config_map wanted);
+  /// The header with which a replica is written.
+  std::shared_ptr<const header> head_for(const std::string& project, const std::string& url, bool to_trash) const;
+  /// Of a refused update of the same instance or volume: whether the request may still replace it.
+  outcome<bool> check_overwrite(const source_instance& of, const record_key& here, const std::string& url,
+                                outcome<void> verdict, bool is_same) const;
+  /// These succeed if the replica may be written. True: its present data has to go to the trash.
+  outcome<bool> check_instance(const source_instance& of) const;
+  outcome<bool> check_volume(const source_instance& of, const replicated_volume& volume,
+                             const nlohmann::json& shown) const;
   /// Checks the instance and all its volumes, so that a refusal leaves them consistent.
   outcome<void> check_replicas(const source_instance& of) const;
-  outcome<void> pull_volume(const std::string& project, const replicated_volume& volume);
+  outcome<void> check_settings(const source_instance& of) const;
+  outcome<void> pull_volume(const source_instance& of, const replicated_volume& volume);
+  outcome<void> pull_instance(const source_instance& of, const replica_state& state);
+  outcome<void> settle_replica(const source_instance& of, const replica_state& state, const nlohmann::json& settings);
 
   job_run& run_;
   replication_source source_;
   std::vector<source_instance> listed_;                       // also those that are not selected
   std::set<std::string> source_names_;                        // of all instances in the selected projects
   std::map<std::string, std::set<std::string>> source_pools_; // by the key of a volume's replica
+  config_map source_ids_;                                     // by URL
+  config_map former_keys_;                                    // of the replicas that a dry run would rename
+  std::set<std::string> deleted_;
 };
 
 } // namespace troupe

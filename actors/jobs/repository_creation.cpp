@@ -46,12 +46,6 @@ outcome<void> claim_creation(const job_run& run) {
   }
 }
 
-std::string normalized_repository(const job_record& job) {
-  std::string location{get(job.config, "repository")};
-  if (location.starts_with('/')) location = std::filesystem::path{location}.lexically_normal();
-  return std::string{trimmed(location, "/")};
-}
-
 bool has_used_repository(const snapshot& records, const job_record& job, member_id member) {
   auto location = sha256_hex(get(job.config, "repository"));
   return stored_job_state(records, job, member).read([&](auto s) { return view(s.getRepository()) == location; });
@@ -97,15 +91,30 @@ outcome<void> open_or_create_repository(const job_run& run) {
 }
 
 outcome<void> remember_repository(const job_run& run) {
-  return run.change_state(
-      [&](schema::JobState::Builder state) { state.setRepository(sha256_hex(run.setting("repository"))); });
+  return run.change_state([&](schema::JobState::Builder state) {
+    state.setRepository(sha256_hex(run.setting("repository")));
+    state.setPassword(run.setting("password"));
+  });
 }
 
 } // namespace
 
+std::string normalized_repository(const job_record& job) {
+  std::string location{get(job.config, "repository")};
+  if (location.starts_with('/')) location = std::filesystem::path{location}.lexically_normal();
+  return std::string{trimmed(location, "/")};
+}
+
 outcome<void> prepare_repository(job_run& run) {
   auto member = own_member(run.with.db.read());
-  if (has_used_repository(run.with.db.read(), run.job, member)) return in_repository(run, open_repository);
+  if (has_used_repository(run.with.db.read(), run.job, member)) return check_password(run);
+  if (run.is_dry) {
+    auto opened = in_repository(run, open_repository);
+    if (opened || opened.error().code != fault::not_found) return opened;
+    return check_never_existed(run).map([&] {
+      run.report({"The repository", "create", "", "It does not exist yet, or cannot be reached"});
+    });
+  }
   awaited<step_turns::turn> later;
   auto turn = run.with.turns->take(creation_claim_key, later); // among the jobs of this server
   if (!turn) TRY(run.context.wait([&] { return later.is_ready(); }));

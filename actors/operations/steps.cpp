@@ -76,6 +76,7 @@ constexpr step_kind rows[] = {
     {"volume.pack", role::archives, "remove the backup file", cuts},
     {"volume.unpack", role::archives, "", cuts},                                             // as an instance's
     {"repository.store", role::archives, "", cuts, capnp::typeId<schema::RepositoryStep>()}, // a complete backup stays
+    {"backup.hook", role::archives, "run the hook after the snapshot", cuts, capnp::typeId<schema::HookStep>()},
     {"network.make", role::networks, "take the network down"},
     {"network.apply", role::networks, "", false,
      capnp::typeId<mail::NetworkStep>()}, // bridge, firewall, dnsmasq (after the commit)

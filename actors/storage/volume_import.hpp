@@ -15,6 +15,7 @@ struct import_volume_backup {
   /// snapshots', in the order of the index.
   std::vector<std::string> found = {};
   restore_source source = {}; // also instead of a file
+  bool in_place = false;      // it replaces the content of the existing volume
 };
 /// What the step "volume.unpack" has to do.
 struct started_volume_import {

@@ -6,6 +6,7 @@ namespace troupe {
 
 // clang-format off
 inline constexpr config_key volume_key_rows[] = {
+    {"backups.exclude", forms::path_patterns, "", "Paths of a file system volume that backup jobs omit"},
     {"block.*", forms::text, "", "", {.refused = "only ceph, lvm and zfs pools put file systems on block devices"}},
     {"security.protection.delete", forms::boolean, "false", "Whether to refuse the deletion of the volume"},
     {"security.shared", forms::boolean, "false", "Whether several running VMs may use the volume (block volumes only)"},

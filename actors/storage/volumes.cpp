@@ -6,6 +6,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_backup.hpp"
@@ -122,6 +123,8 @@ outcome<plan_ptr> plan_of(const snapshot& records, const create_volume& request)
     plan->before.push_back(with_options(std::move(begun->step), driver_options(config)));
     if (is_custom_transfer(plan->before.back())) settle_received_volume(*plan, records, where);
     if (begun->source) TRY(begun->source->complete(*plan, records, where));
+    if (source_type == "migration" && !head.former_id.empty())
+      plan->commit.writes.push_back(put_id({table::custom_volumes, where.key()}, continued_id(head.former_id)));
     for (auto& each : {absent(table::custom_volumes, where.key()), unchanged(records, table::pools, where.pool)})
       plan->commit.conditions.push_back(each);
     plan->commit.writes.push_back(

@@ -10,7 +10,13 @@
 //   to-volume  an empty directory, writable
 //   to-disk    an empty disk, as writable pieces
 // The kernel follows no symlink, and opens no device node, on any of these mounts.
+// A last word without descriptors runs restic as a child instead:
+//   watch=attributes, watch=holes   see restore_watch.hpp
+//   list=BACKUP PATH, dump=BACKUP PATH   see disk_reader.hpp
+#include "backends/backup/helper/disk_reader.hpp"
 #include "backends/backup/helper/piece_server.hpp"
+#include "backends/backup/helper/restore_watch.hpp"
+#include "backends/backup/staging.hpp"
 #include "backends/helper/confinement.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
@@ -27,7 +33,6 @@ namespace {
 
 using namespace confinement;
 
-constexpr const char* staging = "/run/troupe-backup";
 constexpr uint64_t writable = data_attributes | MOUNT_ATTR_NOSYMFOLLOW, read_only = writable | MOUNT_ATTR_RDONLY;
 
 struct staged_part {
@@ -90,13 +95,13 @@ outcome<void> attach_instance(const unique_fd& here, staged_part& part) {
 
 outcome<void> stage(const std::string& directory, std::vector<staged_part> parts) {
   for (auto& part : parts) TRY(detach(part));
-  TRY(make_directories(staging));
+  TRY(make_directories(staging_directory));
   TRY(check(unshare(CLONE_NEWNS) == 0, "unshare"));
   // Slave, not private: an unmount on the host must reach our copies of its mounts.
   TRY(check(mount(nullptr, "/", nullptr, MS_REC | MS_SLAVE, nullptr) == 0, "mount"));
   constexpr auto flags = MS_NOSUID | MS_NODEV | MS_NOEXEC | MS_NOSYMFOLLOW;
-  TRY(check(mount("tmpfs", staging, "tmpfs", flags, "size=1g,mode=700") == 0, "tmpfs"));
-  auto path = std::string{staging} + '/' + directory;
+  TRY(check(mount("tmpfs", staging_directory, "tmpfs", flags, "size=1g,mode=700") == 0, "tmpfs"));
+  auto path = std::string{staging_directory} + '/' + directory;
   TRY(make_directories(path));
   TRY(check(chdir(path.c_str()) == 0, "chdir"));
   auto here = TRY(open_path(".", O_RDONLY | O_DIRECTORY));
@@ -111,7 +116,7 @@ outcome<void> stage(const std::string& directory, std::vector<staged_part> parts
   return {};
 }
 
-outcome<void> become_restic(std::vector<std::string> words) {
+outcome<int> become_restic(std::vector<std::string> words) {
   auto separator = std::ranges::find(words, "--");
   pid_t parent = 0;
   if (separator == words.end() || separator - words.begin() < 3 || !parse_into(words[1], parent))
@@ -119,14 +124,20 @@ outcome<void> become_restic(std::vector<std::string> words) {
   TRY(die_with(parent));
   std::vector<staged_part> parts;
   int next = 4;
-  for (auto word = words.begin() + 3; word != separator; ++word) {
+  auto last = *(separator - 1);
+  auto mode = last.substr(0, last.find('=') + 1), detail = last.substr(mode.size());
+  bool reads_disk = mode == "list=" || mode == "dump=", watches = mode == "watch=";
+  for (auto word = words.begin() + 3; word != separator - (reads_disk || watches ? 1 : 0); ++word) {
     auto equals = word->find('=');
     auto& part = parts.emplace_back(staged_part{word->substr(0, equals), word->substr(equals + 1), unique_fd{next++}});
     if (part.kind == "overlay" || part.kind == "disk") part.second.reset(next++);
   }
-  if (!parts.empty()) TRY(stage(words[2], std::move(parts)));
+  if (!parts.empty() || reads_disk) TRY(stage(words[2], std::move(parts)));
   words.erase(words.begin(), separator);
   words.front() = "restic";
+  if (watches) return watch_restore(words, detail == "holes");
+  if (auto space = detail.find(' '); reads_disk)
+    return read_stored_disk(words, detail.substr(0, space), detail.substr(space + 1), mode == "list=");
   execvp("restic", c_strings(words).data());
   return fail_errno(errno, "Cannot start restic");
 }
@@ -135,6 +146,11 @@ outcome<void> become_restic(std::vector<std::string> words) {
 } // namespace troupe
 
 int main(int count, char** words) {
-  std::cerr << troupe::become_restic({words, words + count}).error().message << '\n';
+  auto status = troupe::become_restic({words, words + count});
+  if (status) return *status;
+  auto code = status.error().code; // restic.cpp knows these prefixes
+  if (code == troupe::fault::not_found) std::cerr << "troupe-restic: not found: ";
+  if (code == troupe::fault::unsupported) std::cerr << "troupe-restic: unsupported: ";
+  std::cerr << status.error().message << '\n';
   return 1;
 }

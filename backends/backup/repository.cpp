@@ -1,5 +1,6 @@
 #include "backends/backup/repository.hpp"
 
+#include "backends/backup/staging.hpp"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
 #include "messages/percent.hpp"
@@ -15,10 +16,12 @@ namespace {
 
 constexpr std::chrono::seconds open_patience{60}, list_patience{600};
 constexpr const char* own_tag = "troupe";
+constexpr std::string_view pin_tag = "pinned", size_tag = "size=";
 
 constexpr std::pair<std::string_view, std::string backup_identity::*> identity_tags[] = {
-    {"job=", &backup_identity::job},   {"type=", &backup_identity::type}, {"project=", &backup_identity::project},
-    {"pool=", &backup_identity::pool}, {"name=", &backup_identity::name}, {"origin=", &backup_identity::origin},
+    {"job=", &backup_identity::job},   {"type=", &backup_identity::type},     {"project=", &backup_identity::project},
+    {"pool=", &backup_identity::pool}, {"name=", &backup_identity::name},     {"origin=", &backup_identity::origin},
+    {"id=", &backup_identity::id},     {"server=", &backup_identity::server}, {"set=", &backup_identity::set},
 };
 
 nlohmann::json restic_object(std::string_view line) {
@@ -29,9 +32,13 @@ nlohmann::json restic_object(std::string_view line) {
 stored_backup backup_in(const nlohmann::json& snapshot) {
   stored_backup out{snapshot.value("id", ""), from_rfc3339(snapshot.value("time", "")).value_or(0), {}};
   out.of.host = snapshot.value("hostname", "");
-  for (auto& tag : snapshot.value("tags", std::vector<std::string>{}))
+  out.size = snapshot.value("/summary/total_bytes_processed"_json_pointer, uint64_t{0});
+  for (auto& tag : snapshot.value("tags", std::vector<std::string>{})) {
+    out.is_pinned |= tag == pin_tag;
+    if (tag.starts_with(size_tag)) out.size = parse_number<uint64_t>(tag.substr(size_tag.size())).value_or(0);
     for (auto [prefix, field] : identity_tags)
       if (tag.starts_with(prefix)) out.of.*field = percent_decoded(tag.substr(prefix.size())).value_or("");
+  }
   return out;
 }
 
@@ -73,6 +80,21 @@ outcome<std::vector<std::string>> repository_files(const restic_repository& repo
   for (auto line : split(output, '\n'))
     if (check_backup_id(line)) out.emplace_back(line);
   return out;
+}
+
+// restic 0.14 reports only the number of the error.
+std::string unreadable_file_text(const nlohmann::json& report) {
+  constexpr size_t shown_bytes = 200;
+  auto shown = [](const nlohmann::json& value) {
+    return dump_json(value, {.ascii_only = true}).substr(0, shown_bytes);
+  };
+  auto cause = report.value("error", nlohmann::json::object());
+  auto message = cause.value("message", "");
+  auto reason = cause["Err"].is_number() ? std::generic_category().message(cause["Err"].get<int>())
+                : message.empty()        ? shown(cause)
+                                         : shown(trimmed(message.substr(message.rfind(':') + 1)));
+  return "restic cannot back up " + shown(report.value("item", "")) + ": " + reason +
+         ". The key backups.exclude can omit it";
 }
 
 } // namespace
@@ -123,9 +145,12 @@ outcome<std::vector<stored_backup>> list_backups(const restic_repository& reposi
 }
 
 outcome<std::pair<std::string, uint64_t>> store_backup(const restic_repository& repository, const backup_identity& of,
-                                                       const std::vector<restic_mount>& mounts, uint64_t bytes_max,
-                                                       const progress_sink& progress, const cancel_token& stop) {
-  restic_call call{{"backup", "--json", "--host=" + of.host, "--tag", own_tag}, of.path(), &mounts};
+                                                       const backup_content& content, const progress_sink& progress,
+                                                       const cancel_token& stop) {
+  restic_call call{{"backup", "--json", "--host=" + of.host, "--tag", own_tag}, of.path(), &content.mounts};
+  if (content.size > 0) call.arguments.push_back("--tag=" + std::string{size_tag} + std::to_string(content.size));
+  for (const auto& pattern : content.excluded)
+    call.arguments.push_back(std::string{"--exclude="} + staging_directory + '/' + of.path() + pattern);
   for (auto [prefix, field] : identity_tags)
     if (!(of.*field).empty()) call.arguments.push_back("--tag=" + std::string{prefix} + percent_encoded(of.*field));
   call.arguments.emplace_back("backup");
@@ -136,12 +161,9 @@ outcome<std::pair<std::string, uint64_t>> store_backup(const restic_repository& 
     auto total = told.value("total_bytes", uint64_t{0});
     if (type == "summary") stored = {told.value("snapshot_id", ""), told.value("data_added", uint64_t{0})};
     if (type == "status" && progress) progress(std::min(told.value("bytes_done", uint64_t{0}), total), total);
-    if (type == "error")
-      return fail(fault::backend_failed, "restic cannot back up " +
-                                             dump_json(told["item"], {.ascii_only = true}).substr(0, 300) + ": " +
-                                             dump_json(told["error"], {.ascii_only = true}).substr(0, 300));
-    if (total <= bytes_max) return {};
-    return fail(fault::too_large, "The files are larger than " + size_text(bytes_max) + " with their holes");
+    if (type == "error") return fail(fault::backend_failed, unreadable_file_text(told));
+    if (total <= content.bytes_max) return {};
+    return fail(fault::too_large, "The files are larger than " + size_text(content.bytes_max) + " with their holes");
   };
   auto done = run_restic(repository, call, stop);
   if (done && !stored.first.empty()) return stored;
@@ -154,39 +176,59 @@ outcome<std::pair<std::string, uint64_t>> store_backup(const restic_repository& 
   return tl::unexpected{done.error()};
 }
 
-outcome<std::vector<retention_group>> plan_retention(const restic_repository& repository, const std::string& host,
-                                                     const std::string& job, const std::vector<std::string>& options,
-                                                     const cancel_token& stop) {
-  restic_call call{{"forget", "--dry-run", "--json", "--host=" + host,
-                    std::string{"--tag="} + own_tag + ",job=" + percent_encoded(job)}};
-  call.arguments.insert(call.arguments.end(), options.begin(), options.end());
-  auto listing = TRY(read_listing(repository, call, stop));
-  std::vector<retention_group> out;
-  for (auto& group : listing.items) out.push_back({backups_in(group["keep"]), backups_in(group["remove"])});
-  return out;
-}
-
-outcome<void> forget_backups(const restic_repository& repository, const std::set<std::string>& ids,
-                             const cancel_token& stop) {
+outcome<void> forget_in_repository(const restic_repository& repository, const std::set<std::string>& ids,
+                                   const cancel_token& stop) {
   constexpr size_t arguments_max = 10'000;
   for (auto next = ids.begin(); next != ids.end();) {
-    restic_call call{{"forget", "--prune"}};
+    restic_call call{{"forget"}};
     while (next != ids.end() && call.arguments.size() < arguments_max) call.arguments.push_back(*next++);
     TRY(run_quietly(repository, call, stop));
   }
   return {};
 }
 
-// restic ignores an ID that it does not know.
-outcome<void> delete_backup(const restic_repository& repository, const std::string& id, const cancel_token& stop) {
+outcome<void> prune_repository(const restic_repository& repository, bool repacks, const cancel_token& stop) {
+  restic_call call{{"prune"}};
+  if (!repacks) call.arguments.emplace_back("--max-repack-size=1");
+  return run_quietly(repository, call, stop);
+}
+
+outcome<stored_backup> find_backup(const std::vector<stored_backup>& all, const std::string& id) {
   TRY(check_backup_id(id));
-  auto all = TRY(list_backups(repository, stop));
-  std::erase_if(all, [&](auto& one) { return !one.id.starts_with(id); });
-  if (all.size() != 1) return fail(fault::not_found, "Backup not found");
-  if (all.front().of.type == unreadable_backup)
-    return fail(fault::corrupt,
-                "The backup is unreadable; move the file snapshots/" + all.front().id + " out of the repository");
-  return forget_backups(repository, {all.front().id}, stop);
+  auto matches = [&](const auto& one) { return one.id.starts_with(id); };
+  if (std::ranges::count_if(all, matches) != 1) return fail(fault::not_found, "Backup not found");
+  const auto& found = *std::ranges::find_if(all, matches);
+  if (found.of.type != unreadable_backup) return found;
+  return fail(fault::corrupt,
+              "The backup is unreadable; move the file snapshots/" + found.id + " out of the repository");
+}
+
+outcome<void> pin_backup(const restic_repository& repository, const std::string& id, bool is_pinned,
+                         const cancel_token& stop) {
+  return run_quietly(repository, {{"tag", is_pinned ? "--add" : "--remove", std::string{pin_tag}, id}}, stop);
+}
+
+outcome<void> add_password(const restic_repository& repository, const std::string& password, const cancel_token& stop) {
+  if (open_repository(with_password(repository, password), stop)) return {};
+  std::vector<restic_mount> file(1);
+  file[0].word = "file=new/password";
+  file[0].first = TRY(memory_file(password));
+  TRY(run_quietly(repository, {{"key", "add", "--new-password-file=new/password"}, "key", &file}, stop));
+  return open_repository(with_password(repository, password), stop);
+}
+
+outcome<void> remove_password(const restic_repository& repository, const std::string& password,
+                              const cancel_token& stop) {
+  for (std::set<std::string> removed;;) {
+    auto keys = read_listing(with_password(repository, password), {{"key", "list", "--json"}}, stop);
+    if (!keys && keys.error().code == fault::invalid) return {};
+    std::string id;
+    for (auto listing = TRY(keys); const auto& key : listing.items)
+      if (key.value("current", false)) id = key.value("id", "");
+    if (id.empty() || !removed.insert(id).second)
+      return fail(fault::backend_failed, "restic did not remove the key " + id);
+    TRY(run_quietly(repository, {{"key", "remove", id}}, stop));
+  }
 }
 
 outcome<void> check_repository(const restic_repository& repository, int percent, const cancel_token& stop) {
@@ -198,25 +240,6 @@ outcome<void> check_repository(const restic_repository& repository, int percent,
 outcome<void> check_backup_id(std::string_view id) {
   if (id.size() >= 8 && id.size() <= 64 && id.find_first_not_of("0123456789abcdef") == id.npos) return {};
   return fail(fault::invalid, "The ID of a backup must have 8 to 64 hexadecimal digits");
-}
-
-outcome<std::string> type_in_backup(const restic_repository& repository, const std::string& id, const std::string& path,
-                                    const cancel_token& stop) {
-  TRY(check_backup_id(id));
-  std::string type;
-  restic_call call{.arguments = {"ls", "--json", "--no-lock", id, path}, .patience = list_patience};
-  call.take_line = [&](std::string_view line) -> outcome<void> {
-    if (auto node = restic_object(line); node.value("path", "") == path) type = node.value("type", "");
-    return {};
-  };
-  TRY(run_restic(repository, call, stop));
-  return type.empty() ? fail(fault::not_found, "The backup has no such file") : outcome<std::string>{type};
-}
-
-outcome<std::string> read_from_backup(const restic_repository& repository, const std::string& id,
-                                      const std::string& path, const cancel_token& stop, int output) {
-  TRY(check_backup_id(id));
-  return run_restic(repository, {.arguments = {"dump", "--no-lock", id, path}, .output = output}, stop);
 }
 
 } // namespace troupe

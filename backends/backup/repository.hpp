@@ -14,6 +14,9 @@ struct backup_identity {
   std::string project = {}, pool = {}, name = {}; // only a custom volume has a pool
   /// Differs between namesakes. Empty in backups of release 1.0.39 and earlier.
   std::string origin = {};
+  /// The IDs of the instance or volume, and of the server or cluster. Empty in backups of format 17 and earlier.
+  std::string id = {}, server = {};
+  std::string set = {}; // the same for backups from one instant
 
   /// The same for all backups of one name: "instance/default/c1". A valid relative path.
   std::string path() const;
@@ -26,6 +29,8 @@ struct stored_backup {
   std::string id;
   int64_t created_at = 0; // ns
   backup_identity of;
+  uint64_t size = 0; // of its files; 0: unknown
+  bool is_pinned = false;
 };
 
 /// Succeeds if the repository exists and the password is right. `not_found`: it does not exist or cannot be reached.
@@ -37,35 +42,42 @@ outcome<void> check_repository_keys(const restic_repository& repository, const c
 /// Those of all jobs and hosts, oldest first. Includes the unreadable ones.
 outcome<std::vector<stored_backup>> list_backups(const restic_repository& repository, const cancel_token& stop);
 
-/// Stores the mounts as one snapshot, and leaves none if anything could not be read. Returns its ID and how many bytes
-/// it has added to the repository. `bytes_max` limits the files' apparent size, because restic reads holes.
-outcome<std::pair<std::string, uint64_t>> store_backup(const restic_repository& repository, const backup_identity& of,
-                                                       const std::vector<restic_mount>& mounts, uint64_t bytes_max,
-                                                       const progress_sink& progress, const cancel_token& stop);
-
-struct retention_group {
-  std::vector<stored_backup> kept, expired;
+struct backup_content {
+  std::vector<restic_mount> mounts;
+  std::vector<std::string> excluded = {}; // patterns of paths in the snapshot
+  uint64_t size = 0;                      // of its files; 0: unknown
+  uint64_t bytes_max = UINT64_MAX;        // of the files' apparent size, because restic reads holes
 };
-/// Returns what the options (--keep-daily=7, --group-by=paths) keep of the job's backups. Deletes nothing.
-outcome<std::vector<retention_group>> plan_retention(const restic_repository& repository, const std::string& host,
-                                                     const std::string& job, const std::vector<std::string>& options,
-                                                     const cancel_token& stop);
-/// Deletes the backups with these full IDs, and frees their space.
-outcome<void> forget_backups(const restic_repository& repository, const std::set<std::string>& ids,
-                             const cancel_token& stop);
-outcome<void> delete_backup(const restic_repository& repository, const std::string& id, const cancel_token& stop);
+/// Stores one snapshot, and leaves none if anything could not be read. Returns its ID, which may be shortened, and how
+/// many bytes it has added to the repository.
+outcome<std::pair<std::string, uint64_t>> store_backup(const restic_repository& repository, const backup_identity& of,
+                                                       const backup_content& content, const progress_sink& progress,
+                                                       const cancel_token& stop);
+
+/// The one whose ID starts with `id`.
+outcome<stored_backup> find_backup(const std::vector<stored_backup>& all, const std::string& id);
+/// Deletes the backups with these full IDs. restic ignores one that is missing, and may ignore a refusal.
+outcome<void> forget_in_repository(const restic_repository& repository, const std::set<std::string>& ids,
+                                   const cancel_token& stop);
+/// Frees the data that no backup uses. Without `repacks` it deletes only whole files, which needs little space.
+outcome<void> prune_repository(const restic_repository& repository, bool repacks, const cancel_token& stop);
+/// restic gives the backup another ID, so a deletion that was planned earlier misses it.
+outcome<void> pin_backup(const restic_repository& repository, const std::string& id, bool is_pinned,
+                         const cancel_token& stop);
+
+outcome<void> add_password(const restic_repository& repository, const std::string& password, const cancel_token& stop);
+/// Removes every key that accepts `password`, which must not be that of `repository`.
+outcome<void> remove_password(const restic_repository& repository, const std::string& password,
+                              const cancel_token& stop);
+inline restic_repository with_password(restic_repository repository, const std::string& password) {
+  repository.environment["RESTIC_PASSWORD"] = password;
+  return repository;
+}
+
 /// Checks the structure, and reads that percentage of the data.
 outcome<void> check_repository(const restic_repository& repository, int percent, const cancel_token& stop);
 
-// These take an ID that a client has given, and a path in the snapshot: "/backup/index.yaml".
-
 /// `invalid` unless it is a snapshot's ID, or at least its first eight digits.
 outcome<void> check_backup_id(std::string_view id);
-/// "file", "dir", "symlink" and so on. `not_found` if the backup has no such path.
-outcome<std::string> type_in_backup(const restic_repository& repository, const std::string& id, const std::string& path,
-                                    const cancel_token& stop);
-/// Returns a file, or a directory as a tar archive. With an `output`, it is written there instead.
-outcome<std::string> read_from_backup(const restic_repository& repository, const std::string& id,
-                                      const std::string& path, const cancel_token& stop, int output = -1);
 
 } // namespace troupe

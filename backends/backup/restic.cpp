@@ -1,5 +1,6 @@
 #include "backends/backup/restic.hpp"
 
+#include "backends/backup/group_activity.hpp"
 #include "backends/image/helper_call.hpp"
 #include "backends/program_start.hpp"
 #include "backends/storage/run_program.hpp"
@@ -27,10 +28,14 @@ struct restic_failure {
   std::string_view meaning;
 };
 constexpr restic_failure restic_failures[] = {
+    {"troupe-restic: not found: ", fault::not_found, "The backup has no such file"},
+    {"troupe-restic: unsupported: ", fault::unsupported, "Files cannot be read from this disk"},
     {"already locked", fault::busy, "The repository is locked"},
     {"wrong password", fault::invalid, "The password of the repository is wrong"},
-    {"no space left on device", fault::backend_failed, "The disk is full"},
-    {"disk quota exceeded", fault::backend_failed, "The disk is full"},
+    {"no space left on device", fault::backend_failed, disk_full_message},
+    {"disk quota exceeded", fault::backend_failed, disk_full_message},
+    {"Write: sftp: \"Failure\"", fault::backend_failed, disk_full_message}, // the protocol has no code for it
+    {"minimum free drive threshold", fault::backend_failed, disk_full_message},
     {"Is there a repository at", fault::not_found, "The repository does not exist or cannot be reached"},
     {"unable to open repo", fault::not_found, "The repository does not exist or cannot be reached"},
     {"repository contains errors", fault::corrupt, "The repository is damaged"},
@@ -47,14 +52,16 @@ public:
 
   outcome<std::string> run(const restic_repository& repository, const cancel_token& stop) {
     TRY(start(repository));
-    auto heard = listen(&stop, call_.patience);
+    auto heard = listen(&stop, std::min(call_.patience.value_or(repository.stall_timeout), repository.stall_timeout));
     if (!heard) {
       kill(pid_, SIGINT); // restic then removes its lock
       if (!listen(nullptr, interrupt_patience)) kill(-pid_, SIGKILL);
+      abandon_program(pid_); // it may hang on a dead NFS server
+      return tl::unexpected{heard.error()};
     }
     int status = -1;
     while (waitpid(pid_, &status, 0) < 0 && errno == EINTR) continue;
-    TRY(heard);
+    if (status == 0 && repository.warn) std::ranges::for_each(complaints_, repository.warn);
     if (status == 0) return std::move(streams_[0].text);
     auto details = joined(complaints_, "; ");
     return fail(failure_->code, std::string{failure_->meaning} + (details.empty() ? "" : ": " + details));
@@ -86,8 +93,14 @@ private:
         child.give(file->get(), next++);
       }
     }
+    if (!call_.mode.empty()) words.push_back(call_.mode);
     words.emplace_back("--");
     if (!repository.certificate.empty()) words.emplace_back("--cacert=/proc/self/fd/3");
+    if (!repository.sftp_command.empty()) {
+      std::string quoted; // restic reads the option as a CSV field
+      for (char c : repository.sftp_command) quoted.append(c == '"' ? 2 : 1, c);
+      words.push_back("--option=\"sftp.command=" + quoted + '"');
+    }
     words.insert(words.end(), repository.options.begin(), repository.options.end());
     words.insert(words.end(), call_.arguments.begin(), call_.arguments.end());
     std::vector<std::string> environment{"PATH=/usr/local/bin:/usr/bin:/bin", "HOME=/root", "RESTIC_PROGRESS_FPS=1",
@@ -99,18 +112,30 @@ private:
     return {};
   }
 
+  /// Whether restic has worked since the last such call, `time` ago. It also prints and wakes up while it waits.
+  bool has_worked(std::chrono::seconds time) {
+    constexpr int64_t idle_bytes = 512, idle_ticks = 3; // in a second
+    auto now = activity_of_group(pid_);
+    now.bytes -= printed_;
+    auto before = std::exchange(activity_, now);
+    return std::exchange(has_more_files_, false) || now.bytes - before.bytes > idle_bytes * time.count() ||
+           now.ticks - before.ticks > idle_ticks * time.count();
+  }
+
   /// Until both outputs have ended.
-  outcome<void> listen(const cancel_token* stop, std::optional<std::chrono::seconds> patience) {
-    auto begin = std::chrono::steady_clock::now();
+  outcome<void> listen(const cancel_token* stop, std::chrono::seconds patience) {
+    auto deadline = std::chrono::steady_clock::now() + patience;
     while (streams_[0].pipe || streams_[1].pipe) {
       pollfd watched[] = {{streams_[0].pipe.get(), POLLIN, 0},
                           {streams_[1].pipe.get(), POLLIN, 0},
                           {stop ? stop->fd() : -1, POLLIN, 0}};
-      auto left = std::chrono::ceil<std::chrono::milliseconds>(begin + patience.value_or(std::chrono::seconds{}) -
-                                                               std::chrono::steady_clock::now());
-      if ((patience && left.count() <= 0) || poll(watched, 3, patience ? static_cast<int>(left.count()) : -1) == 0)
-        return fail(fault::timed_out, "The repository did not answer within " + std::to_string(patience->count()) +
-                                          " s" + (complaints_.empty() ? "" : ": " + complaints_.back()));
+      auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
+      if (left.count() <= 0 || poll(watched, 3, static_cast<int>(left.count())) == 0) {
+        if (stop == nullptr || call_.patience || !has_worked(patience))
+          return fail(fault::timed_out, "The repository did not answer within " + std::to_string(patience.count()) +
+                                            " s" + (complaints_.empty() ? "" : ": " + complaints_.back()));
+        deadline = std::chrono::steady_clock::now() + patience;
+      }
       if (stop && stop->cancelled()) return fail(fault::cancelled, "The operation was cancelled");
       for (size_t i = 0; i < 2; ++i)
         if (auto taken = watched[i].revents != 0 ? take(streams_[i], i == 1) : outcome<void>{}; !taken && stop)
@@ -124,6 +149,7 @@ private:
     auto got = read(from.pipe.get(), block, sizeof block);
     if (got == 0 || (got < 0 && errno != EINTR)) from.pipe.reset();
     if (got > 0) from.text.append(block, static_cast<size_t>(got));
+    printed_ += std::max<ssize_t>(got, 0);
     if (from.text.size() > output_max) return fail(fault::too_large, "restic printed more than 1 GiB");
     if (!is_errors && !call_.take_line) return {};
     auto end = from.pipe ? from.text.rfind('\n') + 1 : from.text.size();
@@ -132,6 +158,10 @@ private:
     outcome<void> result;
     for (auto line : split_nonempty(lines, '\n')) {
       if (is_errors) note_complaint(line);
+      if (auto at = line.find("\"total_files\":"); at != std::string_view::npos) { // unchanged files are not read
+        std::string counts{line.substr(at, line.find("\"total_bytes\"") - at)};
+        has_more_files_ |= std::exchange(file_counts_, counts) != counts;
+      }
       if (auto taken = call_.take_line ? call_.take_line(line) : outcome<void>{}; !taken && result) result = taken;
     }
     return result;
@@ -139,12 +169,16 @@ private:
 
   // Keeps the first lines, from the one that names the cause on.
   void note_complaint(std::string_view line) {
+    for (const auto* start : {"\t", "github.com/", "golang.org/", "main.", "runtime."})
+      if (line.starts_with(start)) return; // a stack trace
     auto matches = [&](auto& row) { return line.find(row.phrase) != line.npos; };
     auto* row = std::ranges::find_if(restic_failures, matches);
     bool follows_cause = row->phrase.starts_with("Is there") || row->phrase.starts_with("repository contains");
     if (row < failure_ && !follows_cause) complaints_.clear();
     failure_ = std::min(failure_, row);
     if (line.starts_with("Fatal: ")) line.remove_prefix(7);
+    if (row->phrase.starts_with("troupe-restic") && line.starts_with(row->phrase))
+      line.remove_prefix(row->phrase.size());
     if (row->phrase.starts_with("Is there") || line.starts_with('/') || complaints_.size() == complaints_kept) return;
     auto& kept = complaints_.emplace_back(trimmed(line.substr(0, complaint_bytes), " \t\r."));
     std::ranges::replace_if(
@@ -156,6 +190,10 @@ private:
   stream streams_[2];
   const restic_failure* failure_ = std::end(restic_failures) - 1;
   std::vector<std::string> complaints_;
+  group_activity activity_;
+  int64_t printed_ = 0;
+  std::string file_counts_;
+  bool has_more_files_ = false;
 };
 
 } // namespace

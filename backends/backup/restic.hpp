@@ -14,10 +14,14 @@ namespace troupe {
 
 /// All that restic needs to use a repository.
 struct restic_repository {
-  std::string cache;                     // a directory of the daemon's
-  config_map environment = {};           // RESTIC_REPOSITORY, RESTIC_PASSWORD, credentials and proxies
-  std::vector<std::string> options = {}; // global options
-  std::string certificate = {};          // PEM; empty: the host's authorities
+  std::string cache;                       // a directory of the daemon's
+  config_map environment = {};             // RESTIC_REPOSITORY, RESTIC_PASSWORD, credentials and proxies
+  std::vector<std::string> options = {};   // global options
+  std::string certificate = {};            // PEM; empty: the host's authorities
+  std::string sftp_command = {};           // empty: ssh
+  std::chrono::seconds stall_timeout{900}; // a call fails if restic does no work for that long
+  /// Gets what restic has complained of in a call that succeeded. Called on the blocking thread.
+  std::function<void(const std::string& line)> warn = {};
 };
 
 /// A word of troupe-restic (main_troupe_restic.cpp), with its descriptors.
@@ -34,12 +38,16 @@ struct restic_call {
   std::function<outcome<void>(std::string_view line)> take_line = {};
   int output = -1; // gets the standard output instead
   std::optional<std::chrono::seconds> patience = {};
+  std::string mode = {}; // a word of troupe-restic that takes no descriptor
 };
 
 /// Runs restic to its end and returns its standard output. Waits up to an hour for a locked repository, and removes
 /// stale locks. Errors: `invalid` for a wrong password, `not_found` if there is no repository or it cannot be reached,
 /// `unsupported` if restic is not installed.
 outcome<std::string> run_restic(const restic_repository& repository, const restic_call& call, const cancel_token& stop);
+
+inline constexpr std::string_view disk_full_message = "The disk is full";
+inline bool is_disk_full(const error& why) { return why.message.starts_with(disk_full_message); }
 
 /// Whether the installed restic has at least that version.
 bool restic_is_at_least(int minor, int patch, const cancel_token& stop);

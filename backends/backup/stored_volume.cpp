@@ -11,6 +11,7 @@
 #include "runtime/base/text.hpp"
 
 #include <filesystem>
+#include <fnmatch.h>
 #include <nlohmann/json.hpp>
 #include <sys/xattr.h>
 
@@ -25,25 +26,43 @@ bool survives_json(const std::string& text) {
 }
 
 // restic before 0.16.1 silently alters the target of a symlink that is not UTF-8.
-outcome<void> check_link_targets(const std::string& directory) {
-  return walk_tree(TRY(open_path(directory, directory_flags)), [](const tree_entry& entry) -> outcome<unique_fd> {
-    if (entry.type != DT_DIR && entry.type != DT_LNK && entry.type != DT_UNKNOWN) return unique_fd{};
-    char target[PATH_MAX];
-    auto size = entry.type == DT_DIR ? -1 : readlinkat(entry.parent, entry.name, target, sizeof target);
-    if (size < 0) return unique_fd{openat(entry.parent, entry.name, directory_flags)};
-    if (survives_json({target, static_cast<size_t>(size)})) return unique_fd{};
-    auto name = dump_json(nlohmann::json(entry.name), {.ascii_only = true, .on_bad_utf8 = bad_utf8::replace});
-    return fail(fault::unsupported, "The target of the symlink " + name +
-                                        " is not UTF-8, which restic can store only from version 0.16.1 on");
+outcome<void> check_link_target(const tree_entry& entry) {
+  char target[PATH_MAX];
+  auto size = readlinkat(entry.parent, entry.name, target, sizeof target);
+  if (size < 0 || survives_json({target, static_cast<size_t>(size)})) return {};
+  auto name = dump_json(nlohmann::json(entry.name), {.ascii_only = true, .on_bad_utf8 = bad_utf8::replace});
+  return fail(fault::unsupported, "The target of the symlink " + name +
+                                      " is not UTF-8, which restic can store only from version 0.16.1 on");
+}
+
+/// For an old restic: checks the symlinks, and adds up the sizes. `path`: of the directory in the snapshot.
+outcome<void> inspect_tree(const std::string& directory, std::string path, backup_content& content) {
+  auto visit = [&](const tree_entry& entry) -> outcome<unique_fd> {
+    auto matches = [&](const auto& pattern) {
+      return fnmatch(pattern.c_str(), (path + '/' + entry.name).c_str(), FNM_PATHNAME) == 0;
+    };
+    struct stat facts {};
+    if (std::ranges::any_of(content.excluded, matches) ||
+        fstatat(entry.parent, entry.name, &facts, AT_SYMLINK_NOFOLLOW) != 0)
+      return unique_fd{};
+    if (S_ISLNK(facts.st_mode)) TRY(check_link_target(entry));
+    if (S_ISREG(facts.st_mode)) content.size += static_cast<uint64_t>(facts.st_size);
+    unique_fd below{S_ISDIR(facts.st_mode) ? openat(entry.parent, entry.name, directory_flags) : -1};
+    if (below) path.append("/").append(entry.name);
+    return below;
+  };
+  return walk_tree(TRY(open_path(directory, directory_flags)), visit, [&](const tree_entry&, int) {
+    path.resize(path.rfind('/'));
+    return outcome<void>{};
   });
 }
 
-outcome<restic_mount> tree_mount(const archive_part& part, const cancel_token& stop) {
-  auto& volume = *part.volume;
+outcome<restic_mount> tree_mount(const archive_part& part, backup_content& content, const cancel_token& stop) {
+  const auto& volume = *part.volume;
   bool is_overlay = !volume.lower.empty();
   if (volume.disk.empty() && !restic_is_at_least(16, 1, stop)) {
-    TRY(check_link_targets(volume.written()));
-    if (is_overlay) TRY(check_link_targets(volume.lower));
+    TRY(inspect_tree(volume.written(), '/' + part.name, content));
+    if (is_overlay) TRY(inspect_tree(volume.lower, '/' + part.name, content));
   }
   restic_mount out{(is_overlay ? "overlay=" : part.whole ? "volume=" : "instance=") + part.name, {}};
   out.first = TRY(open_path(volume.written(), directory_flags));
@@ -116,13 +135,16 @@ outcome<restic_mount> text_mount(const std::string& name, std::string_view conte
   return restic_mount{"file=" + name, std::move(file)};
 }
 
-outcome<std::vector<restic_mount>> mounts_of_volume(backup_kind kind, const root_mount& volume,
-                                                    const disk_digests& digests, const cancel_token& stop) {
-  std::vector<restic_mount> out;
+outcome<backup_content> content_of_volume(backup_kind kind, const root_mount& volume, const disk_digests& digests,
+                                          const std::vector<std::string>& excluded, const cancel_token& stop) {
+  backup_content content{.size = digests.disk_bytes};
+  auto& out = content.mounts;
   auto tree = "backup/" + backup_tree(kind);
+  auto root = '/' + tree + (kind == backup_kind::volume ? "" : "/rootfs");
+  for (const auto& pattern : excluded) content.excluded.push_back(root + pattern);
   for (auto& part : TRY(backup_parts(kind, tree, volume))) {
     if (part.volume) {
-      out.push_back(TRY(tree_mount(part, stop)));
+      out.push_back(TRY(tree_mount(part, content, stop)));
     } else if (part.name == tree + ".img") {
       auto list = TRY(memory_file(
           {reinterpret_cast<const char*>(digests.pieces.data()), digests.pieces.size() * sizeof(uint64_t)}));
@@ -132,7 +154,7 @@ outcome<std::vector<restic_mount>> mounts_of_volume(backup_kind kind, const root
       out.push_back({"file=" + part.name, std::move(part.file)});
     }
   }
-  return out;
+  return content;
 }
 
 outcome<void> restore_volume(const restic_repository& repository, const std::string& id, backup_kind kind,
@@ -140,7 +162,9 @@ outcome<void> restore_volume(const restic_repository& repository, const std::str
   auto& layout = layout_of(kind);
   std::vector<restic_mount> mounts;
   restic_call call{.arguments = {"restore", "--no-lock", "--target=.", id}, .mounts = &mounts};
-  if (restic_is_at_least(15, 0, stop)) call.arguments.emplace_back("--sparse");
+  bool has_sparse = restic_is_at_least(15, 0, stop);
+  if (has_sparse) call.arguments.emplace_back("--sparse");
+  if (!layout.has_disk) call.mode = has_sparse ? "watch=attributes" : "watch=holes";
   unique_fd directory;
   struct stat before {};
   config_map marks;

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "backends/backup/disk_digests.hpp"
-#include "backends/backup/restic.hpp"
+#include "backends/backup/repository.hpp"
 #include "backends/image/backup_layout.hpp"
 #include "backends/instance/root_mount.hpp"
 #include "backends/storage/storage_driver.hpp"
@@ -14,8 +14,9 @@ namespace troupe {
 outcome<restic_mount> text_mount(const std::string& name, std::string_view content);
 
 /// What restic has to see of a volume, which must not change meanwhile. `digests`: of its disk, if it has one.
-outcome<std::vector<restic_mount>> mounts_of_volume(backup_kind kind, const root_mount& volume,
-                                                    const disk_digests& digests, const cancel_token& stop);
+/// `excluded`: patterns of the guest's absolute paths.
+outcome<backup_content> content_of_volume(backup_kind kind, const root_mount& volume, const disk_digests& digests,
+                                          const std::vector<std::string>& excluded, const cancel_token& stop);
 
 /// Fills an empty volume from the backup with that ID. Refuses anything beside the guest's files that an instance's
 /// volume does not have.

@@ -163,7 +163,7 @@ std::string id_exceptions(const id_range& all, const id_range& own, const config
   uint64_t left = all.size > ids_least ? all.size - ids_least : 0;
   auto isolated = std::max(left / 8, isolated_least);
   bool shares = own.size > 0 && own.host == all.host && !is_true(get(config, "security.idmap.isolated"));
-  if (!shares || isolated >= left) return exceptions;
+  if (!shares || own.size > ids_least || isolated >= left) return exceptions;
   auto range = [count = left - isolated](uint64_t first) {
     return ' ' + std::to_string(first) + '-' + std::to_string(first + count - 1);
   };

@@ -1,7 +1,7 @@
+#include "actors/jobs/backup_status.hpp"
 #include "actors/usage/usage.hpp"
 #include "gateway/bus/ask.hpp"
 #include "gateway/bus/methods.hpp"
-#include "gateway/views/backup_status.hpp"
 #include "gateway/views/overview.hpp"
 
 namespace troupe::on_bus {
@@ -23,8 +23,9 @@ kj::Promise<void> view_overview(const call_ptr& c) {
 
 kj::Promise<void> list_backup_statuses(const call_ptr& c) {
   using results = bus::Project::BackupStatusResults;
-  return reply_from_blocking_thread(c, [&db = c->with().db, head = c->at.head]() -> outcome<message<results>> {
-    auto found = backup_statuses(db.read(), head->who, head->project);
+  bool volumes = c->params<bus::Project::BackupStatusParams>().getVolumes();
+  return reply_from_blocking_thread(c, [&db = c->with().db, head = c->at.head, volumes]() -> outcome<message<results>> {
+    auto found = backup_statuses(db.read(), head->who, head->project, volumes);
     return message<results>::make([&](results::Builder out) {
       auto items = out.initItems(count(found));
       for (unsigned i = 0; i < items.size(); ++i) found[i].read([&](auto one) { items.setWithCaveats(i, one); });

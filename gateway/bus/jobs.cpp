@@ -59,4 +59,22 @@ kj::Promise<void> read_job_file(const call_ptr& c) {
       });
 }
 
+kj::Promise<void> list_job_files(const call_ptr& c) {
+  auto params = c->params<bus::BackupJob::ListFilesParams>();
+  return ask<list_stored_files::reply_type>(
+             c->at, role::backups, list_stored_files{job_at(c), text(params.getBackup()), text(params.getPath())})
+      .then([c](const list_stored_files::reply_type& files) { reply_with_items(c, files); });
+}
+
+kj::Promise<void> update_job_backup(const call_ptr& c) {
+  auto params = c->params<bus::BackupJob::UpdateBackupParams>();
+  return begin(c, std::nullopt, role::backups,
+               use_stored_backup{job_at(c), text(params.getBackup()), std::nullopt, params.getBody().getPinned()});
+}
+
+kj::Promise<void> report_job_replicas(const call_ptr& c) {
+  return ask<void>(c->at, role::backups,
+                   report_replicas{copy_of<schema::ReplicaReport>(c->params<schema::ReplicaReport>())});
+}
+
 } // namespace troupe::on_bus

@@ -131,6 +131,9 @@ kj::Promise<void> list_job_backups(const call_ptr& c);
 kj::Promise<void> restore_job_backup(const call_ptr& c);
 kj::Promise<void> delete_job_backup(const call_ptr& c);
 kj::Promise<void> read_job_file(const call_ptr& c);
+kj::Promise<void> list_job_files(const call_ptr& c);
+kj::Promise<void> update_job_backup(const call_ptr& c);
+kj::Promise<void> report_job_replicas(const call_ptr& c);
 // certificates.cpp
 kj::Promise<void> list_certificates(const call_ptr& c);
 kj::Promise<void> view_certificate(const call_ptr& c);

@@ -152,7 +152,7 @@ member_id member_client::member_with(const std::string& fingerprint) const {
 
 void member_client::connect(const member_way& way, std::function<void(std::unique_ptr<http_stream>)> done) {
   dial_tls(context(), stopped_ ? unique_fd{} : begin_connecting(way.address), way.as ? way.as : identity_,
-           way.fingerprint, connect_patience, std::move(done));
+           way.fingerprint, connect_patience, std::move(done), way.on_other_certificate);
 }
 
 void member_client::ask(member_id whom, const member_way& way, outgoing_request request,

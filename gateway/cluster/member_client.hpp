@@ -12,7 +12,8 @@ namespace troupe {
 /// A server, and who this one is towards it.
 struct member_way {
   std::string name, address, fingerprint;
-  std::shared_ptr<const tls_identity> as = {}; // null: as a member
+  std::shared_ptr<const tls_identity> as = {};     // null: as a member
+  std::function<void()> on_other_certificate = {}; // called before the call fails
 };
 
 /// What becomes of a member's answer. As http_exchange::listener.

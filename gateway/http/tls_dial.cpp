@@ -23,7 +23,8 @@ public:
       : context_{raw->context().shared_from_this()}, raw_{std::move(raw)}, session_{std::move(as)},
         fingerprint_{std::move(fingerprint)}, done_{std::move(done)} {}
 
-  void begin(std::chrono::seconds patience) {
+  void begin(std::chrono::seconds patience, std::function<void()> on_other_certificate) {
+    on_other_certificate_ = std::move(on_other_certificate);
     context_->add(shared_from_this());
     raw_->attach(this);
     raw_->set_deadline(patience);
@@ -56,7 +57,10 @@ private:
       if (sent == http_stream::sent::later) return;
     }
     if (!shaken_) return;
-    if (sha256_hex(session_.peer_der()) != fingerprint_) return end(nullptr);
+    if (sha256_hex(session_.peer_der()) != fingerprint_) {
+      if (on_other_certificate_) on_other_certificate_();
+      return end(nullptr);
+    }
     raw_->read(false);
     raw_->clear_deadline();
     raw_->attach(nullptr);
@@ -76,6 +80,7 @@ private:
   std::string fingerprint_, wire_;
   bool shaken_ = false;
   done_call done_;
+  std::function<void()> on_other_certificate_;
 };
 
 } // namespace
@@ -101,10 +106,11 @@ void tune_dialed(const unique_fd& socket) {
 
 void dial_tls(const std::shared_ptr<http_context>& context, unique_fd socket, std::shared_ptr<const tls_identity> as,
               std::string fingerprint, std::chrono::seconds patience,
-              std::function<void(std::unique_ptr<http_stream>)> done) {
+              std::function<void(std::unique_ptr<http_stream>)> done, std::function<void()> on_other_certificate) {
   auto raw = context->open && socket && as ? socket_stream::adopt(context, std::move(socket)) : nullptr;
   if (!raw) return done(nullptr);
-  std::make_shared<dialing>(std::move(raw), std::move(as), std::move(fingerprint), std::move(done))->begin(patience);
+  std::make_shared<dialing>(std::move(raw), std::move(as), std::move(fingerprint), std::move(done))
+      ->begin(patience, std::move(on_other_certificate));
 }
 
 } // namespace troupe

@@ -27,6 +27,6 @@ void tune_dialed(const unique_fd& socket);
 /// fingerprint. `done` gets null if that did not come about in time, maybe within this call. Loop's thread only.
 void dial_tls(const std::shared_ptr<http_context>& context, unique_fd socket, std::shared_ptr<const tls_identity> as,
               std::string fingerprint, std::chrono::seconds patience,
-              std::function<void(std::unique_ptr<http_stream>)> done);
+              std::function<void(std::unique_ptr<http_stream>)> done, std::function<void()> on_other_certificate = {});
 
 } // namespace troupe

@@ -29,9 +29,17 @@ outcome<std::string> job_peers::call(job_context& job, const std::string& addres
   auto door = cluster_door::of(context_.with);
   if (!door) return fail(fault::busy, "The server is stopping");
   awaited<outcome<std::string>> result;
-  door->call_by_rest(member_way{{}, address, lower(fingerprint), tls_identity::make_client(own.certificate, own.key)},
+  auto is_other = std::make_shared<std::atomic<bool>>();
+  door->call_by_rest(member_way{{},
+                                address,
+                                lower(fingerprint),
+                                tls_identity::make_client(own.certificate, own.key),
+                                [is_other] { *is_other = true; }},
                      request, result);
   TRY(job.wait([&] { return result.is_ready(); }));
+  if (*is_other)
+    return fail(fault::precondition, "The server at " + address +
+                                         " has another certificate; if it is the source, update source.fingerprint");
   return result.get();
 }
 

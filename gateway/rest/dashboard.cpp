@@ -1,7 +1,7 @@
 #include "gateway/rest/dashboard.hpp"
 
+#include "actors/jobs/backup_status.hpp"
 #include "actors/usage/usage.hpp"
-#include "gateway/views/backup_status.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/overview.hpp"
 
@@ -27,7 +27,9 @@ void get_backup_status(const rest_request& from) {
   reply_from_blocking_thread(from, [from]() -> outcome<std::string> {
     auto project = is_true(from.http->parameter("all-projects")) ? "" : from.project;
     json_list list;
-    for (const auto& one : backup_statuses(from.with().db.read(), from.head->who, project)) list.next() += to_json(one);
+    for (const auto& one :
+         backup_statuses(from.with().db.read(), from.head->who, project, is_true(from.http->parameter("volumes"))))
+      list.next() += to_json(one);
     return std::move(list).take();
   });
 }

@@ -13,6 +13,17 @@ std::string job_type_of(const rest_request& from) {
 
 job_request_head about_job(const rest_request& from) { return {from.head, from.parameter(0)}; }
 
+template <class Request>
+void reply_with_stored(const rest_request& from, const Request& request) {
+  auto listed = [from](const outcome<typename Request::reply_type>& items) {
+    if (!items) return reply_error(from, items.error());
+    json_list list;
+    for (const auto& item : *items) list.next() += to_json(item);
+    reply_sync(from, std::move(list).take());
+  };
+  ask<typename Request::reply_type>(from, role::backups, listed, request);
+}
+
 } // namespace
 
 void get_job_state(const rest_request& from) {
@@ -27,15 +38,7 @@ void post_job_state(const rest_request& from) {
   ask_async(from, role::backups, start_job_action{about_job(from), job_type_of(from), *body});
 }
 
-void get_stored_backups(const rest_request& from) {
-  auto listed = [from](const outcome<list_stored_backups::reply_type>& backups) {
-    if (!backups) return reply_error(from, backups.error());
-    json_list list;
-    for (auto& backup : *backups) list.next() += to_json(backup);
-    reply_sync(from, std::move(list).take());
-  };
-  ask<list_stored_backups::reply_type>(from, role::backups, listed, list_stored_backups{about_job(from)});
-}
+void get_stored_backups(const rest_request& from) { reply_with_stored(from, list_stored_backups{about_job(from)}); }
 
 void delete_stored_backup(const rest_request& from) {
   ask_async(from, role::backups, use_stored_backup{about_job(from), from.parameter(1), std::nullopt});
@@ -57,6 +60,26 @@ void get_stored_file(const rest_request& from) {
   };
   ask<stored_file>(from, role::backups, opened,
                    read_stored_file{about_job(from), from.parameter(1), std::string{from.http->parameter("path")}});
+}
+
+void put_stored_backup(const rest_request& from) {
+  auto body = body_of<schema::StoredBackupPut>(from);
+  if (!body) return reply_error(from, body.error());
+  ask_async(from, role::backups,
+            use_stored_backup{about_job(from), from.parameter(1), std::nullopt,
+                              body->read([](auto put) { return put.getPinned(); })});
+}
+
+void get_stored_entries(const rest_request& from) {
+  reply_with_stored(from,
+                    list_stored_files{about_job(from), from.parameter(1), std::string{from.http->parameter("path")}});
+}
+
+void post_replica_report(const rest_request& from) {
+  auto body = body_of<schema::ReplicaReport>(from);
+  if (!body) return reply_error(from, body.error());
+  auto stored = [from](const outcome<void>& done) { done ? reply_sync(from, "{}") : reply_error(from, done.error()); };
+  ask<void>(from, role::backups, stored, report_replicas{*body});
 }
 
 } // namespace troupe

@@ -13,4 +13,8 @@ void delete_stored_backup(const rest_request&);
 void post_stored_backup(const rest_request&);
 void get_stored_file(const rest_request&);
 
+void put_stored_backup(const rest_request& from);
+void get_stored_entries(const rest_request& from);
+void post_replica_report(const rest_request& from);
+
 } // namespace troupe

@@ -1,5 +1,6 @@
 #include "actors/cluster/health.hpp"
 #include "actors/instances/instances.hpp"
+#include "actors/jobs/backup_status.hpp"
 #include "actors/jobs/job_status.hpp"
 #include "actors/messaging/actor_directory.hpp"
 #include "actors/messaging/figures.hpp"
@@ -211,6 +212,7 @@ private:
     out_.add(metric::daemon_open_files, static_cast<double>(std::distance(begin(files), end(files))));
     measure_actors();
     measure_jobs(with_.db.read());
+    measure_protection(with_.db.read());
     if (is_clustered(with_.db.read()))
       cluster_health(with_.db.read(), *with_.cluster).read([&](auto health) { measure_cluster(health); });
     for (auto& [name, lag] : lags_)
@@ -240,14 +242,32 @@ private:
       auto type = job.is_backup() ? "backup" : "replication";
       shown_job_state(records, job, own_member(records)).read([&](schema::JobState::Reader state) {
         out_.add(metric::job_overdue, state.getOverdue() ? 1 : 0, {{"type", type}, {"name", job.name}});
-        for (auto [action, result] : {std::pair{"run", state.getRun()}, {"verify", state.getVerify()}}) {
-          if (action[0] == 'v' && !job.is_backup()) continue;
+        for (std::string_view action : {"run", "verify", "prune", "drill"}) {
+          auto result = result_of_action(state, action);
+          if (result.getEndedAt() == 0 && action != "run" && (action != "verify" || !job.is_backup())) continue;
           const metric_labels labels{{"type", type}, {"name", job.name}, {"action", action}};
           out_.add(metric::job_last_success, static_cast<double>(seconds_of_time(result.getSucceededAt())), labels);
           out_.add(metric::job_failed, result.getError().size() > 0 ? 1 : 0, labels);
         }
       });
     }
+  }
+
+  void measure_protection(const snapshot& records) {
+    backup_status_reader reader{records, internal_header()->who};
+    if (!reader.has_protection()) return;
+    for (const auto& status : reader.own())
+      status.read([&](schema::BackupStatus::Reader s) {
+        auto name = s.hasPool() ? in_project(view(s.getPool()), view(s.getName())) : troupe::text(s.getName());
+        auto project = view(s.getProject()), type = view(s.getType());
+        out_.add(metric::unprotected, s.getState() == "unprotected" || s.getState() == "overdue" ? 1 : 0,
+                 {{"project", project}, {"name", name}, {"type", type}});
+        for (auto [kind, time] :
+             {std::pair{"backup", s.getLastJobAt()}, {"replica", s.getLastReplicaAt()}, {"test", s.getLastTestAt()}})
+          if (time > 0)
+            out_.add(metric::protected_at, static_cast<double>(seconds_of_time(time)),
+                     {{"project", project}, {"name", name}, {"type", type}, {"kind", kind}});
+      });
   }
 
   void measure_actors() {

@@ -83,6 +83,10 @@ constexpr family families[] = {
     {metric::job_last_success, "troupe_job_last_success_timestamp_seconds", gauge,
      "Start of a job's last successful run or verification; 0 if there was none"},
     {metric::job_failed, "troupe_job_failed", gauge, "Whether a job's last run or verification failed"},
+    {metric::protected_at, "troupe_protection_timestamp_seconds", gauge,
+     "When an instance or volume was last backed up, replicated or tested"},
+    {metric::unprotected, "troupe_unprotected", gauge,
+     "Whether an instance or volume lacks a current backup or replica"},
     {metric::job_overdue, "troupe_job_overdue", gauge, "Whether a job has missed its schedule and its grace period"},
     {metric::subscription_lag, "troupe_subscription_lag_events", gauge, "Events after a durable subscription's cursor"},
 };

@@ -69,6 +69,8 @@ enum class metric : uint8_t {
   cluster_certificate_expiry,
   job_last_success,
   job_failed,
+  protected_at,
+  unprotected,
   job_overdue,
   subscription_lag,
 };

@@ -1,6 +1,7 @@
 #include "gateway/views/overview.hpp"
 
 #include "actors/cluster/own_load.hpp"
+#include "actors/jobs/backup_status.hpp"
 #include "actors/jobs/job_status.hpp"
 #include "actors/messaging/pool_drivers.hpp"
 #include "actors/messaging/warnings.hpp"
@@ -8,7 +9,6 @@
 #include "actors/records/instance_lifecycle.hpp"
 #include "actors/records/leases.hpp"
 #include "backends/storage/storage_driver.hpp"
-#include "gateway/views/backup_status.hpp"
 
 namespace troupe {
 namespace {
@@ -131,7 +131,7 @@ private:
         add_to_member(spec, effective, status.read([](auto s) { return s.getState(); }));
         if (!is_visible) return;
         status.read([&](auto s) { add_instance(spec, s); });
-        without_backup += lacks_backup(backups, spec, effective.config) ? 1 : 0;
+        without_backup += lacks_backup(backups, spec, effective) ? 1 : 0;
       });
       return true;
     });
@@ -144,9 +144,9 @@ private:
 
   // An instance has its first day to get one.
   static bool lacks_backup(const backup_status_reader& backups, schema::InstanceSpec::Reader spec,
-                           const config_map& config) {
+                           const expansion& effective) {
     if (spec.getEphemeral() || spec.getCreatedAt() > now_ns() - day_ns) return false;
-    return backups.of(spec, config).read([](schema::BackupStatus::Reader s) {
+    return backups.of(spec, effective).read([](schema::BackupStatus::Reader s) {
       return std::max({s.getLastSnapshotAt(), s.getLastBackupAt(), s.getLastJobAt()}) <
              now_ns() - recent_backup_days * day_ns;
     });

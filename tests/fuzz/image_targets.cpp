@@ -1,3 +1,4 @@
+#include "backends/backup/partitions.hpp"
 #include "backends/image/bounded_yaml.hpp"
 #include "backends/image/qcow2_header.hpp"
 #include "backends/image/remote/image_catalog.hpp"
@@ -54,6 +55,10 @@ bool disk_tables(std::string_view input) {
     }
   } file;
   file.content = input;
+  auto partitions = partition_offsets([&](uint64_t offset, std::span<char> into) {
+    return offset < input.size() && input.copy(into.data(), into.size(), offset) == into.size();
+  });
+  require(!partitions.empty() && partitions.size() <= 256, "the number of partitions is bounded");
   return check_image_is_whole(file, "It") && check_image_tables(file, "It") && check_disk_layout(file, "It");
 }
 

@@ -65,13 +65,13 @@ inline std::vector<capnp::StructSchema> named_structs() {
       s::InstanceConsole, s::InstanceState, s::UefiVariables, s::Rename, s::NetworkLease, s::NetworkState,
       s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation, s::OperationDetails,
       s::Progress, s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut, s::SinkStatus, s::DeadLetter,
-      s::JobState, s::JobResult, s::JobStatePost, s::StoredBackup, s::StoredBackupPost, s::PoolSpec, s::PoolsPost,
-      s::PoolPut, s::VolumeSpec, s::VolumesPost, s::VolumePut, s::VolumePost, s::PoolResources, s::VolumeState,
-      s::VolumeSnapshotSpec, s::VolumeSnapshotsPost, s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning,
-      s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan, s::CloudInventory, s::ApplyPost, s::RevertPost,
-      s::ChangePlan, s::Overview, s::BackupStatus, s::UsageHistory, s::IdentitiesBearerPost, s::IdentityBearerTokenPost,
-      s::IdentityBearerToken, s::Document, s::DocumentReleasePost, s::ResourceId, s::TrashEntry, s::TrashRestorePost,
-      s::HistoryErasePost, s::HistoryErasure>();
+      s::JobState, s::JobResult, s::JobStatePost, s::StoredBackup, s::StoredBackupPost, s::StoredBackupPut,
+      s::StoredFile, s::ReplicaReport, s::PoolSpec, s::PoolsPost, s::PoolPut, s::VolumeSpec, s::VolumesPost,
+      s::VolumePut, s::VolumePost, s::PoolResources, s::VolumeState, s::VolumeSnapshotSpec, s::VolumeSnapshotsPost,
+      s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning, s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan,
+      s::CloudInventory, s::ApplyPost, s::RevertPost, s::ChangePlan, s::Overview, s::BackupStatus, s::UsageHistory,
+      s::IdentitiesBearerPost, s::IdentityBearerTokenPost, s::IdentityBearerToken, s::Document, s::DocumentReleasePost,
+      s::ResourceId, s::TrashEntry, s::TrashRestorePost, s::HistoryErasePost, s::HistoryErasure>();
 }
 
 /// An object that a handler composes. `parts`: the structs whose fields it has, and further fields as NAME:TYPE.

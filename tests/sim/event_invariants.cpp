@@ -156,7 +156,7 @@ void check_events(const host& at, const request_log& requests, bool has_gaps) {
   auto events = lifecycle_events(at);
   check_answers(events, requests, has_gaps);
   size_t backups = std::ranges::count_if(events, [](auto& one) { return one.action.ends_with("-backup-stored"); });
-  require(backups <= backups_ever_stored(), "A backup was reported, but not stored");
+  require(backups <= backups_ever_stored().size(), "A backup was reported, but not stored");
   auto faults = faults_so_far().kinds;
   faults.erase("failing drivers");
   require(!faults.empty() || std::ranges::count(events, "cluster-member-offline", &logged_change::action) == 0,

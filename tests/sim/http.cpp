@@ -133,7 +133,7 @@ void tune_dialed(const unique_fd&) {}
 
 void dial_tls(const std::shared_ptr<http_context>& context, unique_fd, std::shared_ptr<const tls_identity> as,
               std::string fingerprint, std::chrono::seconds patience,
-              std::function<void(std::unique_ptr<http_stream>)> done) {
+              std::function<void(std::unique_ptr<http_stream>)> done, std::function<void()>) {
   auto* server = as ? sim::server_with(fingerprint) : nullptr;
   bool is_cut_off = server && !sim::are_connected(sim::current_daemon(), *server);
   sim::schedule(sim::current_process(), is_cut_off ? patience : sim::network_latency(), [=] {

@@ -27,14 +27,13 @@ struct restic_snapshot {
   int64_t time = now_ns();
 };
 std::vector<restic_snapshot> snapshots; // by time, as the members' clocks have it
-size_t snapshots_ever = 0;
+std::vector<made_backup> made;
 bool has_repository = false;
 
 std::string path_of(const unique_fd& open) { return "/proc/self/fd/" + std::to_string(open.get()); }
 
 outcome<std::string> back_up(const restic_call& call) {
-  json shown{
-      {"id", sha256_hex(std::to_string(++snapshots_ever))}, {"time", to_rfc3339(now_ns())}, {"path", call.directory}};
+  json shown{{"id", sha256_hex(std::to_string(made.size()))}, {"time", to_rfc3339(now_ns())}, {"path", call.directory}};
   for (auto& word : call.arguments) {
     if (word.starts_with("--host=")) shown["hostname"] = word.substr(word.find('=') + 1);
     if (word.starts_with("--tag=")) shown["tags"].push_back(word.substr(word.find('=') + 1));
@@ -45,28 +44,37 @@ outcome<std::string> back_up(const restic_call& call) {
     if (mount.word.starts_with("file=")) files['/' + mount.word.substr(5)] = TRY(read_whole_file(source));
     if (mount.word.starts_with("instance=")) files["data"] = read_whole_file(data_file({source})).value_or("");
   }
+  made.push_back({current_host().id, now_ns(), std::string{get(files, "data")}});
   snapshots.insert(std::ranges::upper_bound(snapshots, now_ns(), {}, &restic_snapshot::time), {shown, files});
   return dump_json(json{{"message_type", "summary"}, {"snapshot_id", shown["id"]}});
 }
 
-// With --keep-last=1.
-std::string plan_forgetting(const restic_call& call) {
-  bool by_tags = std::ranges::count(call.arguments, "--group-by=paths,tags") > 0;
-  std::map<std::string, json> groups;
-  for (auto one = snapshots.rbegin(); one != snapshots.rend(); ++one) {
-    auto& group = groups[dump_json(one->shown.at(by_tags ? "tags" : "path"))];
-    group[group.contains("keep") ? "remove" : "keep"].push_back(one->shown);
-  }
+std::string list_snapshots() {
   auto out = json::array();
-  for (auto& [key, group] : groups) out.push_back(group);
+  for (const auto& one : snapshots) out.push_back(one.shown);
   return dump_json(out);
+}
+
+std::string add_snapshot_tag(const restic_call& call) {
+  if (auto one = std::ranges::find(snapshots, call.arguments[3], &restic_snapshot::id); one != snapshots.end()) {
+    one->shown["tags"].push_back(call.arguments[2]);
+    one->shown["id"] = one->id = sha256_hex(one->id);
+  }
+  return {};
+}
+
+std::string subject_of_snapshot(const restic_snapshot& one) {
+  std::string out;
+  for (const std::string tag : one.shown.at("tags"))
+    if (tag.starts_with("id=") || tag.starts_with("server=")) out += tag;
+  return out;
 }
 
 std::string forget_snapshots(const restic_call& call) {
   for (auto& id : call.arguments) {
     auto one = std::ranges::find(snapshots, id, &restic_snapshot::id);
     if (one == snapshots.end()) continue;
-    auto is_of_same = [&](auto& other) { return other.shown.at("tags") == one->shown.at("tags"); };
+    auto is_of_same = [&](auto& other) { return subject_of_snapshot(other) == subject_of_snapshot(*one); };
     require(std::any_of(one + 1, snapshots.end(), is_of_same),
             "Lost data: the last backup of " + dump_json(one->shown));
     snapshots.erase(one);
@@ -90,9 +98,12 @@ outcome<std::string> run_command(const restic_call& call) {
     return fail(fault::backend_failed, "config already exists");
   if (!has_repository) return fail(fault::not_found, "There is no repository");
   if (verb == "backup") return back_up(call);
-  if (verb == "forget") return call.arguments[1] == "--dry-run" ? plan_forgetting(call) : forget_snapshots(call);
+  if (verb == "forget") return forget_snapshots(call);
+  if (verb == "snapshots") return list_snapshots();
+  if (verb == "tag") return add_snapshot_tag(call);
   if (verb == "dump" || verb == "restore") return read_snapshot(call);
-  require(verb == "init" || verb == "cat" || verb == "list", "There is no model of restic " + verb);
+  require(verb == "init" || verb == "cat" || verb == "list" || verb == "prune" || verb == "check",
+          "There is no model of restic " + verb);
   return std::string{};
 }
 
@@ -104,7 +115,7 @@ std::vector<std::string> stored_backup_ids() {
   return out;
 }
 
-size_t backups_ever_stored() { return snapshots_ever; }
+const std::vector<made_backup>& backups_ever_stored() { return made; }
 
 } // namespace sim
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -9,7 +10,12 @@ namespace troupe::sim {
 // deletes the newest backup of an instance or volume.
 
 std::vector<std::string> stored_backup_ids();
-/// Also those that were deleted since.
-size_t backups_ever_stored();
+struct made_backup {
+  uint32_t host;
+  int64_t time;
+  std::string data;
+};
+/// Also those that were deleted since, in the order in which they were stored.
+const std::vector<made_backup>& backups_ever_stored();
 
 } // namespace troupe::sim

@@ -1,0 +1,181 @@
+#include "actors/jobs/backup_status.hpp"
+
+#include "actors/jobs/backups.hpp"
+#include "actors/jobs/job_status.hpp"
+#include "actors/records/expander.hpp"
+#include "actors/records/location.hpp"
+#include "actors/records/member_parts.hpp"
+#include "actors/records/versioned_ids.hpp"
+#include "actors/storage/volume_snapshots.hpp"
+#include "messages/rights.hpp"
+#include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
+
+namespace troupe {
+namespace {
+
+constexpr const char* replica_report_prefix = "replica report/";
+
+/// From the worst to the best.
+enum protection_state : uint8_t { unprotected, pending, overdue, current };
+constexpr const char* protection_names[] = {"unprotected", "pending", "overdue", "ok"};
+
+protection_state state_of_copy(int64_t copied_at, int64_t overdue_at) {
+  if (overdue_at != 0 && overdue_at <= now_ns()) return overdue;
+  return copied_at == 0 ? pending : current;
+}
+
+// Before a job's first run after an upgrade, only the time of its last success is known.
+int64_t last_run_without_records(const snapshot& records, const job_record& job, const record_key& of) {
+  auto member = is_clustered(records) ? member_at(location_in(of.first, *records.get(of.first, of.second))) : 0;
+  return stored_job_state(records, job, member).read([](auto s) {
+    return s.getRun().hasSeries() || s.getHasRecords() ? 0 : s.getRun().getSucceededAt();
+  });
+}
+
+void set_uncovered(schema::BackupStatus::Builder out, const config_map& config, const device_map& devices) {
+  std::vector<std::string> paths;
+  for (const auto& path : words_of(get(config, "backups.exclude"))) paths.push_back(path + " (excluded)");
+  for (const auto& [name, device] : devices)
+    if (auto source = get(device, "source"); get(device, "type") == "disk" && !is_custom_disk(device) &&
+                                             (source.starts_with('/') || source.starts_with("ceph")))
+      paths.push_back(std::string{source} + " (disk " + name + ')');
+  fill(out.initUncovered(count(paths)), paths);
+}
+
+template <class Reader>
+bool is_standby_copy(Reader spec) {
+  return spec.hasReplica() && !spec.getReplica().getFailedOver() && to_map(spec.getConfig()).contains(replica_job_key);
+}
+
+} // namespace
+
+backup_status_reader::backup_status_reader(const snapshot& records, const principal& who)
+    : records_{records}, who_{who} {
+  for (const auto& job : all_jobs(records))
+    if (job.is_backup()) jobs_.emplace_back(job, select_for_backup(records, job).everywhere);
+  for (const auto& key : keys_of(records, table::counters, replica_report_prefix))
+    load<schema::ReplicaReport>(records, table::counters, key)->read([&](auto report) {
+      for (auto one : report.getReplicas())
+        replicas_.emplace(text(one.getId()), reported_replica{text(report.getName()), one.getUpdatedAt(),
+                                                              one.getTestedAt(), one.getOverdueAt()});
+    });
+}
+
+void backup_status_reader::add_protection(schema::BackupStatus::Builder out, const record_key& of, int64_t created_at,
+                                          bool is_exempt) const {
+  auto subject = backup_subject(records_, of);
+  auto state = unprotected;
+  std::vector<std::string> jobs, replicas;
+  for (const auto& [job, selected] : jobs_) {
+    auto [stored_at, tested_at] = coverage_of(records_, job, subject).read([](auto c) {
+      return std::pair{c.getStoredAt(), c.getTestedAt()};
+    });
+    if (selected.contains(of)) {
+      if (auto ran_at = stored_at == 0 ? last_run_without_records(records_, job, of) : 0; ran_at > created_at)
+        stored_at = ran_at;
+      jobs.push_back(job.name);
+      auto due = overdue_at(job, std::max(stored_at, created_at));
+      if (stored_at != 0 || (due && !is_paused(job)))
+        state = std::max(state, state_of_copy(stored_at, due.value_or(0) * second_ns));
+    }
+    out.setLastJobAt(std::max(out.getLastJobAt(), stored_at));
+    out.setLastTestAt(std::max(out.getLastTestAt(), tested_at));
+  }
+  for (auto [one, end] = replicas_.equal_range(subject); one != end; ++one) {
+    replicas.push_back(one->second.name);
+    state = std::max(state, state_of_copy(one->second.updated_at, one->second.overdue_at));
+    out.setLastReplicaAt(std::max(out.getLastReplicaAt(), one->second.updated_at));
+    out.setLastTestAt(std::max(out.getLastTestAt(), one->second.tested_at));
+  }
+  out.setId(id_of_record(records_, of).id);
+  out.setState(state == unprotected && is_exempt ? "exempt" : protection_names[state]);
+  if (who_.level != trust::full) return;
+  fill(out.initJobs(count(jobs)), jobs);
+  fill(out.initReplicas(count(replicas)), replicas);
+}
+
+backup_status_record backup_status_reader::of(schema::InstanceSpec::Reader instance, const expansion& effective) const {
+  auto project = text(instance.getProject()), name = text(instance.getName());
+  auto created_at = [](auto record) { return record.getCreatedAt(); };
+  return backup_status_record::make([&](schema::BackupStatus::Builder out) {
+    out.setProject(project);
+    out.setName(name);
+    auto snapshots = snapshots_of(records_, project, name);
+    out.setSnapshots(static_cast<uint32_t>(snapshots.size()));
+    if (!snapshots.empty()) out.setLastSnapshotAt(snapshots.back().read(created_at));
+    for (const auto& backup : backups_of(records_, project, name)) {
+      out.setBackups(out.getBackups() + 1);
+      out.setBackupsSize(out.getBackupsSize() + backup.read([](auto b) { return b.getSize(); }));
+      out.setLastBackupAt(backup.read(created_at));
+    }
+    out.setType(std::string{word_of(instance.getType())});
+    set_uncovered(out, instance.getType() == schema::InstanceType::CONTAINER ? effective.config : config_map{},
+                  effective.devices);
+    add_protection(out, {table::instances, in_project(project, name)}, instance.getCreatedAt(),
+                   instance.getEphemeral() || is_verification(instance) || is_standby_copy(instance));
+  });
+}
+
+backup_status_record backup_status_reader::of(const volume_record& volume) const {
+  auto where = place_of(volume);
+  auto created_at = [](auto record) { return record.getCreatedAt(); };
+  return backup_status_record::make([&](schema::BackupStatus::Builder out) {
+    out.setProject(where.project);
+    out.setPool(where.pool);
+    out.setName(where.name);
+    out.setType("custom");
+    auto snapshots = snapshots_of(records_, where);
+    out.setSnapshots(count(snapshots));
+    if (!snapshots.empty()) out.setLastSnapshotAt(snapshots.back().read(created_at));
+    set_uncovered(out, is_disk(content_of(volume)) ? config_map{} : config_in(volume), {});
+    add_protection(out, {table::custom_volumes, where.key()}, volume.read(created_at),
+                   !check_not_server_volume(volume) || is_in_drill(where.project, config_in(volume)) ||
+                       volume.read([](auto v) { return is_standby_copy(v); }));
+  });
+}
+
+std::vector<backup_status_record> backup_status_reader::own() const {
+  std::vector<backup_status_record> out;
+  expander expand{records_};
+  each_own_instance(records_, "", [&](auto&, auto spec) { out.push_back(of(spec, expand(spec))); });
+  each_own_volume(records_, "", [&](auto&, const auto& volume) { out.push_back(of(volume)); });
+  return out;
+}
+
+std::vector<backup_status_record> backup_statuses(const snapshot& records, const principal& who,
+                                                  const std::string& project, bool with_volumes) {
+  backup_status_reader reader{records, who};
+  expander expand{records};
+  std::vector<backup_status_record> out;
+  auto beginning = project.empty() ? "" : project + '/';
+  records.scan(table::instances, beginning, [&](std::string_view, std::string_view bytes) {
+    spec_record::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
+      if (who.may("can_view", {"instance", text(spec.getProject()), text(spec.getName())}))
+        out.push_back(reader.of(spec, expand(spec)));
+    });
+    return true;
+  });
+  if (with_volumes)
+    records.scan(table::custom_volumes, beginning, [&](std::string_view, std::string_view bytes) {
+      auto volume = volume_record::from_bytes(bytes);
+      if (auto where = place_of(volume); who.may("can_view", volume_entity(where.project, where)))
+        out.push_back(reader.of(volume));
+      return true;
+    });
+  return out;
+}
+
+outcome<batch> plan_replica_report(const message<schema::ReplicaReport>& report) {
+  return report.read([&](auto r) -> outcome<batch> {
+    if (!is_uuid(view(r.getId()))) return fail(fault::invalid, "The id of a report must be a UUID");
+    auto key = replica_report_prefix + text(r.getId());
+    return batch{{}, {r.getReplicas().size() == 0 ? erase(table::counters, key) : put(table::counters, key, report)}};
+  });
+}
+
+bool has_replica_reports(const snapshot& records) {
+  return !keys_of(records, table::counters, replica_report_prefix).empty();
+}
+
+} // namespace troupe

@@ -1,0 +1,46 @@
+#pragma once
+
+#include "actors/jobs/job_selection.hpp"
+#include "messages/envelope.hpp"
+#include "messages/overview.capnp.h"
+
+namespace troupe {
+
+using backup_status_record = message<schema::BackupStatus>;
+
+/// Finds the snapshots, backups and replicas of instances and volumes, from the records alone. The read view must
+/// outlive it.
+class backup_status_reader {
+public:
+  backup_status_reader(const snapshot& records, const principal& who);
+  /// Whether the server has a backup job, or a standby has reported replicas.
+  bool has_protection() const { return !jobs_.empty() || !replicas_.empty(); }
+  backup_status_record of(schema::InstanceSpec::Reader instance, const expansion& effective) const;
+  backup_status_record of(const volume_record& volume) const;
+  /// Of this member's instances and volumes.
+  std::vector<backup_status_record> own() const;
+
+private:
+  struct reported_replica {
+    std::string name;
+    int64_t updated_at, tested_at, overdue_at;
+  };
+  void add_protection(schema::BackupStatus::Builder out, const record_key& of, int64_t created_at,
+                      bool is_exempt) const;
+
+  const snapshot& records_;
+  const principal& who_;
+  std::vector<std::pair<job_record, std::set<record_key>>> jobs_; // with what each selects
+  std::multimap<std::string, reported_replica> replicas_;         // by the ID of the source
+};
+
+/// Of what the caller may view, in one project or with an empty name in all. Blocks.
+std::vector<backup_status_record> backup_statuses(const snapshot& records, const principal& who,
+                                                  const std::string& project, bool with_volumes);
+
+/// An empty report is erased.
+outcome<batch> plan_replica_report(const message<schema::ReplicaReport>& report);
+
+bool has_replica_reports(const snapshot& records);
+
+} // namespace troupe
