@@ -1,6 +1,7 @@
 #include "cli/base/fields.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/jobs/commands.hpp"
+#include "cli/jobs/job_items.hpp"
 #include "cli/list/local_time.hpp"
 #include "cli/list/text.hpp"
 #include "cli/resources/kinds.hpp"
@@ -27,8 +28,9 @@ std::string member_lines(const json& job, Show show) {
 }
 
 std::string job_error(const json& state) {
-  auto of_run = text_of(state["run"], "error");
-  return of_run.empty() ? text_of(state["verify"], "error") : of_run;
+  for (const auto* action : {"run", "verify", "prune", "drill"})
+    if (auto problem = text_of(state.value(action, json::object()), "error"); !problem.empty()) return problem;
+  return {};
 }
 
 std::string job_health(const json& state) {
@@ -56,6 +58,32 @@ outcome<resource> typed_job(const invocation& call) {
   return make_resource(client_kind_of(*call.kind), found.on, found.name);
 }
 
+bool has_option(const invocation& call, const char* name) { return call.values.contains(name) && call.flag(name); }
+
+json action_body(const invocation& call, const char* action) {
+  json out{{"action", action}, {"instances", call.words}};
+  for (auto [option, field] :
+       {std::pair{"--dry-run", "dry_run"}, {"--force", "force"}, {"--keep", "keep"}, {"--overwrite", "overwrite"}})
+    if (has_option(call, option)) out[field] = true;
+  return out;
+}
+
+outcome<task> begin_action(const resource& job, const remote& on, const interrupt& stop, const json& body) {
+  if (auto runner = on; body.contains("dry_run") || body.contains("overwrite")) {
+    if (runner.member.empty()) runner.member = config_of(TRY(on.at.get(job.path)), "member");
+    TRY(check_knows_job_options(runner));
+  }
+  return task::begin(on, stop, "Running " + job.title(), "POST", on.url(job.path + "/state"), body);
+}
+
+outcome<json> finish_action(const invocation& call, task& begun) {
+  auto done = begun.finish();
+  print_job_items(begun, has_option(call, "--dry-run"));
+  if (auto project = begun.operation().value("/metadata/project"_json_pointer, ""); !project.empty())
+    std::cout << "The copies stay in the project " << printable(project) << " until the same command runs with --end\n";
+  return done;
+}
+
 // Each member of a cluster stores its own instances. They work at the same time.
 outcome<void> act_on_all_members(const invocation& call, const char* action) {
   auto job = TRY(typed_job(call));
@@ -67,13 +95,12 @@ outcome<void> act_on_all_members(const invocation& call, const char* action) {
     auto on = job.on;
     on.member = states.size() > 1 ? text_of(state, "location") : only;
     if (!only.empty() && on.member != only) continue;
-    tasks.emplace_back(on.member, task::begin(on, stop, "Running " + job.title(), "POST", on.url(job.path + "/state"),
-                                              {{"action", action}}));
+    tasks.emplace_back(on.member, begin_action(job, on, stop, action_body(call, action)));
   }
   if (tasks.empty()) return fail(fault::not_found, "The job does not run on the member " + only);
   std::vector<std::string> failures;
   for (auto& [member, begun] : tasks)
-    if (auto done = begun.and_then([](task& one) { return one.finish(); }); !done)
+    if (auto done = begun.and_then([&](task& one) { return finish_action(call, one); }); !done)
       failures.push_back((member.empty() ? "" : member + ": ") + done.error().message);
   return failures.empty() ? outcome<void>{} : fail(fault::backend_failed, joined(failures, "; "));
 }
@@ -86,13 +113,30 @@ outcome<void> run_job_list(const invocation& call) {
 
 outcome<void> run_job_run(const invocation& call) { return act_on_all_members(call, "run"); }
 outcome<void> run_job_verify(const invocation& call) { return act_on_all_members(call, "verify"); }
+outcome<void> run_job_prune(const invocation& call) { return act_on_all_members(call, "prune"); }
+outcome<void> run_job_drill(const invocation& call) {
+  return act_on_all_members(call, call.flag("--end") ? "end-drill" : "drill");
+}
+
+outcome<void> run_job_change_password(const invocation& call) {
+  auto job = TRY(typed_job(call));
+  if (isatty(STDIN_FILENO) == 1) return call.misuse("Give the new password on the standard input: < FILE");
+  auto body = action_body(call, "change-password");
+  body.update(TRY(read_pairs(std::vector<std::string>{"password=-"})));
+  interrupt stop;
+  auto begun = TRY(begin_action(job, job.on, stop, body));
+  TRY(finish_action(call, begun));
+  std::cout << "The former password no longer opens the repository. Keep the new one somewhere else too\n";
+  return {};
+}
 
 outcome<void> run_job_failover(const invocation& call) {
   auto job = TRY(typed_job(call));
   interrupt stop;
-  auto done = TRY(do_task(job.on, stop, "Failing over", "POST", job.path + "/state",
-                          {{"action", "failover"}, {"instances", call.words}, {"force", call.flag("--force")}}));
-  for (auto& one : done["metadata"]["failed_over"]) {
+  auto begun = TRY(begin_action(job, job.on, stop, action_body(call, "failover")));
+  auto done = begun.finish();
+  print_job_items(begun, call.flag("--dry-run"), call.flag("--dry-run") ? "" : "fail over");
+  for (const auto& one : begun.operation().value("/metadata/failed_over"_json_pointer, json::array())) {
     std::cout << text_of(one, "project") << '/' << text_of(one, "name") << ": ";
     if (one.value("source_stopped", false))
       std::cout << "stopped on the source; no data was lost"
@@ -103,7 +147,7 @@ outcome<void> run_job_failover(const invocation& call) {
       std::cout << "has the data of " << printable(local_time(text_of(one, "data_from")))
                 << "; make sure that it does not run on the source\n";
   }
-  return {};
+  return done.map([](auto&&) {});
 }
 
 } // namespace troupe

@@ -1,6 +1,7 @@
 #include "cli/jobs/stored_backups.hpp"
 
 #include "cli/base/fields.hpp"
+#include "cli/list/local_time.hpp"
 #include "cli/list/text.hpp"
 #include "messages/percent.hpp"
 #include "messages/time.hpp"
@@ -21,6 +22,8 @@ outcome<stored_backups> stored_backups::list(const invocation& call, remote on, 
   std::erase_if(out.all.get_ref<nlohmann::json::array_t&>(), is_unreadable);
   if (auto& host = call.text("--host"); !host.empty())
     std::erase_if(out.all.get_ref<nlohmann::json::array_t&>(), [&](auto& one) { return text_of(one, "host") != host; });
+  std::erase_if(out.all.get_ref<nlohmann::json::array_t&>(),
+                [&](auto& one) { return !text_of(one, "server").starts_with(call.text("--server")); });
   return out;
 }
 
@@ -37,10 +40,33 @@ outcome<void> stored_backups::keep_until(const invocation& call) {
   return {};
 }
 
+void stored_backups::prefer(const std::function<bool(const nlohmann::json&)>& fits) {
+  if (auto& list = all.get_ref<nlohmann::json::array_t&>(); std::ranges::any_of(list, fits))
+    std::erase_if(list, std::not_fn(fits));
+}
+
+outcome<void> stored_backups::check_one_server() const {
+  std::map<std::string, std::pair<std::string, std::string>> times; // of the first and the last backup
+  std::string previous;
+  size_t changes = 0;
+  for (const auto& one : all) {
+    auto server = text_of(one, "server").substr(0, 8), time = local_time(text_of(one, "created_at"));
+    if (server.empty()) continue;
+    times.try_emplace(server, time, time).first->second.second = time;
+    changes += std::exchange(previous, server) != server ? 1 : 0;
+  }
+  if (times.size() < 2) return {};
+  std::string text = "Several servers have stored such backups under one host name; --server chooses one:";
+  for (const auto& [server, span] : times) text += ' ' + server + " (" + span.first + " to " + span.second + ')';
+  if (changes > times.size()) return fail(fault::invalid, text);
+  std::cerr << "Warning: " << printable(text) << '\n';
+  return {};
+}
+
 outcome<void> stored_backups::check_one_host() const {
   std::set<std::string> hosts;
   for (auto& one : all) hosts.insert(text_of(one, "host"));
-  if (hosts.size() < 2) return {};
+  if (hosts.size() < 2) return check_one_server();
   return fail(fault::invalid,
               "The repository has such backups of several hosts; choose one with --host: " + joined(hosts, ", "));
 }
@@ -58,11 +84,11 @@ std::string subject_of_backup(const nlohmann::json& backup) {
   return (pool.empty() ? "" : pool + '/') + text_of(backup, "name");
 }
 
-void print_created_resources(const nlohmann::json& titles) {
+void print_created_resources(const nlohmann::json& titles, bool is_dry) {
   for (auto& each : titles) {
     auto title = each.get<std::string>();
     bool is_job = title.starts_with("backup job ") || title.starts_with("replication job ");
-    std::cout << "Created " << printable(title)
+    std::cout << (is_dry ? "Would create " : "Created ") << printable(title)
               << (is_job ? " (paused; set paused=false when no other server runs it)\n" : "\n");
   }
 }

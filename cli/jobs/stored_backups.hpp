@@ -18,6 +18,10 @@ struct stored_backups {
   std::string url(const nlohmann::json& backup, const std::string& below = "", const std::string& query = "") const;
   /// Drops those after the time of the option --at.
   outcome<void> keep_until(const invocation& call);
+  /// Drops the others, if any backup fits.
+  void prefer(const std::function<bool(const nlohmann::json&)>& fits);
+  /// `invalid` if two servers have stored them at the same time, as after a trial recovery. One may succeed the other.
+  outcome<void> check_one_server() const;
   /// `invalid` unless all are of one host.
   outcome<void> check_one_host() const;
   /// `corrupt` if a backup is unreadable, because the latest one is then unknown.
@@ -28,7 +32,7 @@ struct stored_backups {
 std::string subject_of_backup(const nlohmann::json& backup);
 
 /// Prints the list "created" of an operation that has restored the configuration.
-void print_created_resources(const nlohmann::json& titles);
+void print_created_resources(const nlohmann::json& titles, bool is_dry);
 
 /// "2026-01-31", "2026-01-31 14:00" and the like in local time, or RFC 3339. Returns the last nanosecond that it
 /// covers.

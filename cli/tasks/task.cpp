@@ -136,6 +136,7 @@ outcome<json> task::result_of(outcome<json> operation) {
         ". The operation may continue, also after a restart of the daemon: " + follow_command();
   if (!operation) return operation;
   if (!operation->is_object()) return fail(fault::backend_failed, "The server's operation is not a JSON object");
+  answer_ = *operation;
   auto code = operation->value("status_code", 0);
   if (code < 400) return operation;
   auto why = operation->value("err", "");

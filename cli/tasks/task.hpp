@@ -22,6 +22,8 @@ public:
   outcome<nlohmann::json> finish();
   /// The same for an operation that restarts its daemon, and that the next daemon resumes.
   outcome<nlohmann::json> finish_across_restarts();
+  /// The operation as it was last seen, also if it has failed.
+  const nlohmann::json& operation() const { return answer_; }
 
 private:
   task(const remote& on, const interrupt& stop, std::string subject, nlohmann::json envelope);
