@@ -3,11 +3,13 @@
 #include "actors/records/instance_records.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
+#include "actors/records/resource_tables.hpp"
 #include "actors/storage/pool_site.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_owner.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "actors/takeover/inventory.hpp"
+#include "actors/takeover/saved_descriptions.hpp"
 #include "actors/takeover/takeover.hpp"
 #include "backends/host/replace_file.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
@@ -54,14 +56,22 @@ outcome<void> record_image_volumes(const services& with, const std::string& name
   return change.writes.empty() ? outcome<void>{} : commit_and_wait(with, change);
 }
 
-// The titles of all instances, custom volumes and snapshots, by POOL/KIND/NAME of their volumes.
-config_map recorded_volumes(const snapshot& records) {
-  config_map out;
+// A volume's snapshot does not record who has taken it.
+bool is_scheduled_snapshot(const snapshot& records, const record_key& of) {
+  if (of.first == table::snapshots)
+    return load<schema::SnapshotSpec>(records, of.first, of.second)->read([](auto s) { return s.getScheduled(); });
+  return of.first == volume_snapshots_table &&
+         config_in(*load<schema::VolumeSnapshotSpec>(records, of.first, of.second)).contains("snapshots.schedule");
+}
+
+// The titles and records of all instances, custom volumes and snapshots, by POOL/KIND/NAME of their volumes.
+auto recorded_volumes(const snapshot& records) {
+  std::map<std::string, std::pair<std::string, record_key>> out;
   auto add = [&](table where, const std::string& noun, auto locate) {
     records.scan(where, "", [&](std::string_view key, std::string_view bytes) {
       auto [pool, word] = locate(key, bytes);
       auto id = volume_named(word);
-      out[pool + '/' + id.kind + '/' + id.name] = noun + std::string{key};
+      out[pool + '/' + id.kind + '/' + id.name] = {noun + std::string{key}, record_key{where, key}};
       return true;
     });
   };
@@ -92,6 +102,9 @@ outcome<void> restore_volumes(const services& with, const std::string& name, con
   for (auto& volume : pool.volumes)
     if (!volume.has_disk && has_record(with.db.read(), name, volume.id))
       TRY(shift_disk_ids(TRY(driver->use(volume.id)).path, volume.kind == "custom", volume.idmap));
+  for (const auto& volume : pool.volumes) // a full volume must not prevent the return
+    if (auto returned = return_description(with, volume.id, *driver); !returned)
+      log().warn("{} lacks its backup.yaml until it is started: {}", volume.name, returned.error().message);
   return {};
 }
 
@@ -133,7 +146,13 @@ takeover_answer compare_pools(const takeover_call& call) {
         out["deleted"].push_back(name + '/' + volume.kind + '/' + volume.name + (volume.snapshot.empty() ? "" : "/") +
                                  volume.snapshot);
     }
-  for (auto& [volume, title] : recorded) out["added"].push_back(title);
+  for (const auto& entry : recorded) {
+    const auto& [title, record] = entry.second;
+    bool is_scheduled = is_scheduled_snapshot(records, record);
+    out[is_scheduled ? "dropped" : "added"].push_back(title);
+    if (is_scheduled)
+      out["scheduled"].push_back(address_of_record(record, *records.get(record.first, record.second)).url());
+  }
   for (auto& pool : call.body)
     if (is_replaced_pool(records, pool)) out["added"].push_back("storage pool " + pool.at("name").get<std::string>());
   return out;

@@ -1,11 +1,13 @@
 #include "actors/archives/lost_things.hpp"
 #include "actors/archives/recovery.hpp"
 #include "actors/images/images.hpp"
+#include "actors/instances/inherited_ids.hpp"
 #include "actors/instances/recorded_idmap.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/takeover/inventory.hpp"
+#include "actors/takeover/saved_descriptions.hpp"
 #include "actors/takeover/takeover.hpp"
 #include "backends/instance/qemu/firmware.hpp"
 #include "backends/instance/qemu/uefi_variables.hpp"
@@ -55,6 +57,7 @@ outcome<root_mount> settle_foreign(const services& with, const json& entry, back
   auto driver = TRY(await_driver(with, entry.at("pool").get<std::string>()));
   foreign_volume volume = entry.at("stored");
   auto root = TRY(driver->use(volume.id));
+  if (layout_of(kind).is_instance) TRY(save_description(with, volume.id, root.path));
   if (volume.has_files) TRY(settle_received(root.path, kind, volume.idmap));
   return root;
 }
@@ -140,6 +143,8 @@ takeover_answer adopt_instance(const takeover_call& call) {
   auto config = foreign_config(entry, "expanded_config");
   thing.ids = {parse_number<uint32_t>(get(config, "volatile.idmap.base")).value_or(0),
                parse_number<uint32_t>(get(config, "security.idmap.size")).value_or(65536)};
+  if (auto whole = shown_id_range(config); keeps_whole_range(call.with.ids, whole, config)) thing.ids = whole;
+  thing.own.emplace("volatile.cloud-init.instance-id", thing.name); // as LXD does for an instance without the key
   auto mounted = TRY(settle_foreign(call.with, entry, what.kind()));
   if (what.is_machine()) {
     TRY(copy_uefi_variables(entry, mounted.path));

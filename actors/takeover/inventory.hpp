@@ -20,6 +20,12 @@ inline config_map foreign_config(const nlohmann::json& entry, const char* field 
   return entry.contains(field) && entry[field].is_object() ? entry[field].get<config_map>() : config_map{};
 }
 
+inline std::string title_of_entry(const char* noun, const nlohmann::json& entry) {
+  auto project = entry.value("project", "default");
+  return noun + (" \"" + entry.value("name", entry.value("listen_address", ""))) + '"' +
+         (project == "default" ? "" : " in project \"" + project + '"');
+}
+
 inline pool_place place_of_pool(const services& with, const std::string& name) {
   return {name, with.dir.storage_pools + '/' + name, with.dir.disks};
 }
@@ -27,5 +33,9 @@ inline pool_place place_of_pool(const services& with, const std::string& name) {
 /// Lists the volumes of a pool's images, custom volumes and instances. Each entry and each of its snapshots gets the
 /// field "stored": its `foreign_volume`.
 outcome<std::vector<foreign_volume>> assign_volumes(nlohmann::json& inventory, const nlohmann::json& pool);
+
+/// Puts the reviewed inventory through the validation of the switch, on a private view of the records. Adds to its
+/// "obstacles".
+void rehearse_records(const services& with, nlohmann::json& inventory);
 
 } // namespace troupe

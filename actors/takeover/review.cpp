@@ -1,5 +1,6 @@
 #include "actors/config/instance_kinds.hpp"
 #include "actors/config/project_keys.hpp"
+#include "actors/instances/inherited_ids.hpp"
 #include "actors/storage/backup_index.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "actors/takeover/inventory.hpp"
@@ -8,6 +9,7 @@
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/pool_layout.hpp"
+#include "backends/storage/run_program.hpp"
 #include "messages/nic_kind.hpp"
 #include "net/network_driver.hpp"
 
@@ -24,12 +26,6 @@ constexpr std::string_view restricting_keys =
     "security.syscalls.deny* security.sev* security.selinux.* "
     "security.acls* limits.instances limits.disk* restricted restricted.storage-pools.access";
 
-std::string title_of_entry(const char* noun, const json& entry) {
-  auto project = entry.value("project", "default");
-  return noun + (" \"" + entry.value("name", "")) + '"' +
-         (project == "default" ? "" : " in project \"" + project + '"');
-}
-
 class inventory_review {
 public:
   explicit inventory_review(const takeover_call& call) : with_{call.with}, all_(call.body) {}
@@ -43,6 +39,7 @@ public:
     for (auto& pool : all_["pools"]) review_pool(pool);
     for (auto& instance : all_["instances"]) review_instance(instance);
     for (auto& volume : all_["volumes"]) review_volume(volume);
+    if (all_["obstacles"].empty()) rehearse_records(with_, all_);
     return std::move(all_);
   }
 
@@ -111,6 +108,9 @@ private:
     auto title = title_of_entry("Storage pool", pool);
     std::string name = pool.at("name"), driver = pool.at("driver"), directory = all_.at("directory");
     if (traits_of(driver).name.empty()) return blocks(title, "its driver " + driver + " is not supported");
+    for (auto [needed_by, program] : {std::pair{"zfs", "zpool"}, {"lvm", "lvm"}}) // the snap has its own
+      if (driver == needed_by && !is_installed(program))
+        return blocks(title, std::string{"the program "} + program + " is not installed");
     if (pool.value("buckets", 0) > 0) return blocks(title, "buckets cannot be taken over");
     if (traits_of(driver).holds == pool_content::buckets)
       return blocks(title, "a pool for buckets cannot be taken over; delete it, and create it again in Troupe");
@@ -146,12 +146,17 @@ private:
   }
 
   void review_container_ids(const std::string& title, const json& instance) {
-    auto stored = parse_idmap_json(get(foreign_config(instance), "volatile.last_state.idmap")).value_or(id_maps{});
     auto config = foreign_config(instance, "expanded_config");
-    if (stored.uids.empty() || is_true(get(config, "security.idmap.isolated")) ||
-        host_id(stored.uids, 0) == with_.ids.host)
+    auto was = shown_id_range(config), all = with_.ids;
+    bool is_isolated = is_true(get(config, "security.idmap.isolated"));
+    bool fits = was.host >= all.host && uint64_t{was.host} + was.size <= uint64_t{all.host} + all.size;
+    if (was.size == 0 || (is_isolated ? fits || config.contains("security.idmap.base") : fits && was.host == all.host))
       return;
-    differs(title, "its next start rewrites the owners of its files on disk, because its ID range changes");
+    auto range = std::to_string(was.host) + ':' + std::to_string(was.size);
+    differs(title,
+            "it gets other host IDs, so files in directories of the host change their owners for it. To avoid that, "
+            "give root the old server's range in /etc/subuid and /etc/subgid, and restart Troupe; this container has " +
+                range);
   }
 
   void review_instance(json& instance) {

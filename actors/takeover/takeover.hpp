@@ -25,6 +25,7 @@ takeover_answer adopt_volume(const takeover_call& call);
 takeover_answer adopt_instance(const takeover_call& call);
 
 /// The body is the list of pools. Returns the lists "added" and "deleted": what only Troupe or only LXD has records of.
+/// The snapshots of schedules are in "dropped" instead, and their URLs in "scheduled".
 takeover_answer compare_pools(const takeover_call& call);
 /// The body is the list of pools, whose instances are stopped. Gives the volumes the form that LXD expects. If that
 /// succeeds for all, deletions no longer touch them.

@@ -109,13 +109,27 @@ private:
   }
 
   // With storage.images_volume, the snap has the files only in its own mount namespace.
+  // LXD 6 has no symlink to that volume, and may have one for each project.
+  std::string image_file(const std::string& project, const std::string& fingerprint) const {
+    auto root = "/proc/" + std::to_string(from_.pid) + "/root", usual = from_.directory + "/images";
+    std::vector<std::filesystem::path> places{
+        std::filesystem::is_symlink(usual) ? root + std::filesystem::read_symlink(usual).string() : usual};
+    for (const auto& key : {"storage.project." + project + ".images_volume", std::string{"storage.images_volume"}})
+      if (auto volume = config_of(all_["server"], key); volume.find('/') != std::string::npos)
+        places.emplace_back(root + from_.directory + "/storage-pools/" +
+                            volume.replace(volume.find('/'), 1, "/custom/default_") + "/images");
+    for (const auto& place : places)
+      if (std::filesystem::exists(place / fingerprint)) return place / fingerprint;
+    return {};
+  }
+
   outcome<void> read_images(const json& project) {
     if (!has_feature(project, "features.images")) return {};
     for (auto found = TRY(list_in(project["name"], "/1.0/images")); auto& image : found) {
-      auto directory = from_.directory + "/images";
-      if (std::filesystem::is_symlink(directory))
-        directory = "/proc/" + std::to_string(from_.pid) + "/root" + std::filesystem::read_symlink(directory).string();
-      image["path"] = directory + '/' + text_of(image, "fingerprint");
+      image["path"] = image_file(project["name"], text_of(image, "fingerprint"));
+      if (text_of(image, "path").empty())
+        all_["obstacles"].push_back("Image " + text_of(image, "fingerprint") +
+                                    ": its file is missing; delete the image");
       image["restricted"] = is_true(config_of(project, "restricted"));
       all_["images"].push_back(std::move(image));
     }

@@ -5,6 +5,7 @@
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
+#include <filesystem>
 #include <sys/file.h>
 #include <sys/stat.h>
 
@@ -39,6 +40,7 @@ outcome<void> takeover_journal::enter(takeover_phase next) {
     unlink((directory() + "/journal.json").c_str());
   else
     TRY(replace_file(directory(), "journal.json", dump_json(all), 0600));
+  if (next == takeover_phase::none) std::filesystem::remove_all(directory() + "/descriptions"); // of the daemon
   if (!is_pending()) unlink((directory() + "/pending").c_str());
   return sync_folder(directory());
 }

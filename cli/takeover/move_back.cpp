@@ -103,8 +103,10 @@ outcome<void> release_storage(takeover_journal& journal) {
   announce_step("Stopping the instances in Troupe");
   TRY(await_requests(daemon)); // or a shutdown that a killed client has begun would be cut short
   TRY(stop_in_order(daemon, TRY(running_instances(daemon))));
-  auto added = listed(TRY(review_undo(journal)), "added", ", ");
+  auto changes = TRY(review_undo(journal));
+  auto added = listed(changes, "added", ", ");
   if (!added.empty()) return fail(fault::wrong_state, "These were created meanwhile: " + added);
+  for (const auto& url : changes["scheduled"]) TRY(daemon.change("DELETE", url, nullptr));
   announce_step("Releasing the storage pools");
   return ask_daemon(daemon, "release", journal.inventory["pools"]).map([](auto&&) {});
 }

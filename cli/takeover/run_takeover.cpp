@@ -27,8 +27,17 @@ void print_review(const old_server& old, const json& all) {
   for (auto* section : {"instances", "volumes"})
     for (auto& each : all[section]) snapshots += each["snapshots"].size();
   std::cout << old.title << " in " << old.directory << " has:\n";
-  for (auto* section : {"projects", "pools", "networks", "profiles", "images", "volumes", "instances", "certificates"})
+  for (auto* section :
+       {"projects", "pools", "networks", "profiles", "images", "volumes", "instances", "certificates"}) {
     std::cout << "  " << section << ": " << all[section].size() << '\n';
+    for (const auto& each : all[section]) {
+      auto project = each.value("project", "default");
+      std::cout << "    "
+                << printable((project == "default" ? "" : project + '/') +
+                             each.value("name", text_of(each, "fingerprint")))
+                << '\n';
+    }
+  }
   std::cout << "  snapshots: " << snapshots << "\nThe takeover stops and starts the running instances (" << running
             << "). Logs, warnings and operations stay behind.\n";
   print_sentences("These will behave differently:", all["differences"]);

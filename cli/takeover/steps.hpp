@@ -18,7 +18,7 @@ outcome<void> switch_back(takeover_journal& journal);
 
 // ---- undo_review.cpp
 
-/// Writes the creation times and UUIDs that the adopted instances and volumes have in Troupe into the inventory.
+/// Compares the adopted instances and volumes with the inventory, and writes their IDs into it.
 outcome<void> record_identities(takeover_journal& journal);
 /// Lists what has changed since the takeover. "added" prevents an undo, and includes what has taken another's name.
 /// "deleted" is gone, "dropped" is deleted by the undo, and "privileged" becomes privileged again.

@@ -13,6 +13,7 @@ namespace {
 using nlohmann::json;
 
 constexpr const char* uuid_key = "volatile.uuid";
+constexpr const char* id_field = "troupe_id"; // older journals lack it
 
 bool is_custom_volume(const json& entry) { return text_of(entry, "type") == "custom"; }
 
@@ -43,11 +44,38 @@ bool is_privileged(const json& instance) {
   return is_true(text_of(instance.value("expanded_config", json::object()), "security.privileged"));
 }
 
+outcome<std::string> id_of_adopted(const takeover_journal& journal, const json& entry) {
+  auto reply = TRY(journal.daemon().http().send({.target = adopted_path(entry)}));
+  return reply.headers["x-troupe-id"];
+}
+
+// Of instances that share a UUID or a MAC address on the old server, only the first keeps it.
+outcome<void> check_arrived(const takeover_journal& journal, const json& was, const json& now) {
+  const auto& all = journal.inventory.at("instances");
+  auto is_unique = [&](const std::string& key) {
+    return std::count_if(all.begin(), all.end(),
+                         [&](auto& each) { return config_of(each, key) == config_of(was, key); }) == 1;
+  };
+  auto differs = [&](const std::string& what) {
+    return fail(fault::backend_failed, "The " + adopted_title(was) + " has arrived with other " + what);
+  };
+  if (TRY(list_at(journal.daemon(), adopted_path(was, "/snapshots"))).size() < was.at("snapshots").size())
+    return differs("snapshots");
+  for (const auto& [key, value] : now.at("config").items()) {
+    bool is_identity = key == uuid_key || key == "volatile.cloud-init.instance-id" || key.ends_with(".hwaddr");
+    if (is_identity && !is_custom_volume(was) && !config_of(was, key).empty() && value != config_of(was, key) &&
+        is_unique(key) && is_unique(uuid_key))
+      return differs(key);
+  }
+  return {};
+}
+
 outcome<void> compare_adopted(json& out, const takeover_journal& journal, const json& was) {
   auto now = journal.daemon().get(adopted_path(was));
   if (!now) return now.error().code == fault::not_found ? outcome<void>{} : tl::unexpected{now.error()};
   auto title = adopted_title(was);
-  if (is_replaced(journal.inventory, was, *now))
+  if (is_replaced(journal.inventory, was, *now) ||
+      (was.contains(id_field) && was[id_field] != TRY(id_of_adopted(journal, was))))
     out["added"].push_back(title + ", which is not the one that had this name");
   else if (is_privileged(was) && !is_privileged(*now))
     out["privileged"].push_back(title);
@@ -68,9 +96,16 @@ outcome<void> note_new_images(json& out, const takeover_journal& journal) {
 } // namespace
 
 outcome<void> record_identities(takeover_journal& journal) {
+  for (const auto* section : {"instances", "volumes"})
+    TRY(for_all(journal.inventory[section], [&](const json& was) {
+      return journal.daemon().get(adopted_path(was)).and_then([&](const json& now) {
+        return check_arrived(journal, was, now);
+      });
+    }));
   for (auto* section : {"instances", "volumes"})
     for (auto& entry : journal.inventory[section]) {
       auto now = TRY(journal.daemon().get(adopted_path(entry)));
+      entry[id_field] = TRY(id_of_adopted(journal, entry));
       entry["created_at"] = now.at("created_at");
       if (!is_custom_volume(entry)) entry["config"][uuid_key] = config_of(now, uuid_key);
     }

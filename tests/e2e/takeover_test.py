@@ -26,6 +26,30 @@ class IncusOnDir(takeover_cases.TakeoverCases):
     kind, driver = Incus, "dir"
 
 
+class Continuity(takeover_cases.FurnishedServer):
+    driver, count, has_extras = "dir", 1, False
+
+    def test_a_dry_run_has_the_validation_of_the_switch(self):
+        name, key = self.daemon.name("static"), f"ipv4.address={self.daemon.subnet}"
+        self.lxc("init", "busybox", name)
+        self.addCleanup(self.lxc, "delete", name)
+        self.lxc("config", "device", "override", name, "eth0", f"{key}.200")
+        self.lxc("network", "set", self.daemon.bridge, f"{key}.1/25")
+        self.addCleanup(self.lxc, "network", "set", self.daemon.bridge, f"{key}.1/24")
+        self.assertRegex(self.takeover("--dry-run", check=False).stdout, f"(?s)prevent the takeover.*{name}")
+        self.assert_troupe_is_empty()
+
+    def test_the_id_map_stays_and_an_undo_returns_the_description(self):
+        description = self.old.dir / "storage-pools/default/containers" / self.first / "backup.yaml"
+        id_map = lambda: self.inside(self.running[0], "cat /proc/self/uid_map /proc/self/gid_map")
+        before = id_map()
+        self.takeover()
+        self.assertEqual(id_map(), before)
+        self.daemon.turn("stop", self.first, force=True)
+        self.takeover("--undo")
+        self.assertIn(f"name: {self.first}", description.read_text())
+
+
 class Refusals(takeover_cases.FurnishedServer):
     """The server is taken over once. The last case finishes that."""
 
