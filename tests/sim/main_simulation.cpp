@@ -1,6 +1,7 @@
 #include "runtime/base/text.hpp"
 #include "runtime/limits.hpp"
 #include "runtime/log.hpp"
+#include "tests/sim/backup_year.hpp"
 #include "tests/sim/document_rounds.hpp"
 #include "tests/sim/faults.hpp"
 #include "tests/sim/invariants.hpp"
@@ -17,7 +18,7 @@
 #include <sys/random.h>
 #include <sys/stat.h>
 
-// simulation SEED [--documents] [--trace]: runs one seed. See docs/internals/simulation.md.
+// simulation SEED [--documents | --backups] [--trace]: runs one seed. See docs/internals/simulation.md.
 
 using namespace troupe;
 using namespace troupe::sim;
@@ -71,8 +72,7 @@ void follow_script() {
   std::printf("passed: %016lx script\n", hash_of_run());
 }
 
-void simulate_documents(uint64_t seed) {
-  auto succeeded = run_document_rounds(seed % 10 == 9);
+void print_success(const std::string& succeeded) {
   std::printf("passed: %016lx%s\n", hash_of_run(), succeeded.c_str());
 }
 
@@ -100,15 +100,17 @@ int main(int argc, char** argv) {
   std::setvbuf(stdout, nullptr, _IOLBF, 0);
   auto seed = parse_number<uint64_t>(argc > 1 ? argv[1] : "");
   std::set<std::string_view> options{argv + std::min(argc, 2), argv + argc};
-  bool traces = options.erase("--trace") > 0, has_documents = options.erase("--documents") > 0;
-  require(seed && options.empty(), "Usage: simulation SEED [--documents] [--trace]");
+  bool traces = options.erase("--trace") > 0, has_documents = options.erase("--documents") > 0,
+       has_backups = options.erase("--backups") > 0;
+  require(seed && options.empty(), "Usage: simulation SEED [--documents | --backups] [--trace]");
   isolate();
   log().sinks() = {std::make_shared<log_to_trace>()};
   log().set_level(spdlog::level::info);
   begin_world(*seed, traces);
   seed_openssl();
   run_world([&] {
-    if (has_documents) return simulate_documents(*seed);
+    if (has_documents) return print_success(run_document_rounds(*seed % 10 == 9));
+    if (has_backups) return print_success(run_backup_year());
     *seed == 0 ? follow_script() : simulate(*seed);
   });
   _exit(0);
