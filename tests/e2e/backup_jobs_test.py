@@ -12,13 +12,11 @@ import tarfile
 import unittest
 
 from identities import free_port
-from jobs_e2e import PASSWORD, BackupJob, job_metric, open_warnings
-from troupe_e2e import Daemon, DaemonTest, eventually, require, run, sha256
+from jobs_e2e import MIB, PASSWORD, SFTP_SERVER, BackupJob, JobTest, job_metric, open_warnings, volume_path
+from troupe_e2e import Daemon, eventually, require, run, sha256
 from volume_tree import describe, differences, root_of, tree_of
 
-MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs/how-to/backup-jobs.md"
-SFTP_SERVER = pathlib.Path("/usr/lib/openssh/sftp-server")
-MIB = 1 << 20
+MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs/how-to/restore.md"
 
 
 def add_odd_files(root):
@@ -34,41 +32,6 @@ def add_odd_files(root):
     (root / "root/owned").chmod(0o4751)
     os.setxattr(root / "root/owned", "user.colour", b"\0\xff")
     (root / "bin/vi").unlink()
-
-
-class JobTest(DaemonTest):
-    def job(self, name, config=None):
-        job = BackupJob(self.daemon, name, config)
-        self.addCleanup(job.delete)
-        return job
-
-    def name(self, word):
-        self.addCleanup(self.daemon.delete, self.daemon.name(word), check=False)
-        return self.daemon.name(word)
-
-    def container(self, word, *options):
-        name = self.name(word)
-        self.daemon.lxc("init", "busybox", name, *options)
-        return name
-
-    def volume(self, name, *options):
-        self.daemon.lxc("storage", "volume", "create", "default", name, *options)
-        return self.volume_path(name)
-
-    def volume_path(self, name):
-        self.addCleanup(self.daemon.outcome, "DELETE", f"/1.0/storage-pools/default/volumes/custom/{name}")
-        return volume_path(self.daemon, name)
-
-    def write(self, name, text):
-        self.daemon.lxc("file", "push", "-", f"{name}/root/file", stdin=text)
-
-    def read(self, name):
-        return self.daemon.lxc_out("file", "pull", f"{name}/root/file", "-")
-
-
-def volume_path(daemon, name):
-    [path] = (daemon.dir / "storage-pools/default").glob(f"*/default_{name}")
-    return path
 
 
 class Contents(JobTest):
@@ -111,7 +74,7 @@ class Contents(JobTest):
     def test_points_in_time_single_files_and_retention(self):
         name = self.container("running")
         self.daemon.turn("start", name)
-        self.daemon.exec(name, "sh", "-c", "head -c 4000000 /dev/urandom >/root/large; ln -s /etc/hostname /root/link")
+        self.daemon.exec(name, "sh", "-c", "head -c 4000000 /dev/urandom >/root/large; ln -s /root/file /root/link")
         job, added = self.job("times", {"instances": "running-*", "keep.last": "2"}), []
         for text in ("first", "second", "third"):
             self.write(name, text)
@@ -125,7 +88,7 @@ class Contents(JobTest):
         self.assertEqual(pull("root/../../root/file", "-", "--at", older["created_at"]).stdout, "second")
         self.assertIn("no such backup", pull("/root/file", "-", "--at", "2001-02-03", check=False).stderr)
         self.assertIn("no such file", pull("/root/absent", "-", check=False).stderr)
-        self.assertIn("symlink", pull("/root/link", "-", check=False).stderr)
+        self.assertEqual(pull("/root/link", "-").stdout, "third")
         status, archive = self.daemon.request("GET", f"{job.url}/backups/{newer['id']}/files?path=/root")
         with tarfile.open(fileobj=io.BytesIO(archive)) as tar:
             self.assertEqual((status, [tar.extractfile(one).read() for one in tar if one.name.endswith("root/file")]), (200, [b"third"]))
@@ -143,7 +106,7 @@ class Contents(JobTest):
         self.container("test", "-c", "user.backup=yes")
         self.daemon.lxc("storage", "volume", "attach", "default", "attached", chosen, "/data")
         job = self.job("selection", {"instances": "!test-*", "volumes": "*", "match": "user.backup"})
-        self.assertIn("only to a failover", self.daemon.outcome("POST", f"{job.url}/state", {"action": "run", "instances": [chosen]})[1])
+        self.assertIn("does not apply to the action run", self.daemon.outcome("POST", f"{job.url}/state", {"action": "run", "instances": [chosen]})[1])
         job.run()
         self.assertEqual(sorted(one["name"] for one in job.backups()), ["attached", "marked", chosen])
 
@@ -206,10 +169,7 @@ class Failures(JobTest):
         self.assertEqual(job_metric(self.daemon, "troupe_job_failed", job.name, action), 1)
 
     def test_each_fault_of_a_repository_is_named_and_earlier_backups_stay(self):
-        disk = self.daemon.home / "small"
-        disk.mkdir()
-        run("mount", "-t", "tmpfs", "-o", "size=8m", "tmpfs", disk)
-        self.addCleanup(run, "umount", "-l", disk)
+        disk = self.disk("small", "8m")
         name = self.container("victim")
         self.write(name, "safe")
         job = self.job("faults", {"repository": f"{disk}/repository", "verify.data": "100"})
@@ -265,11 +225,6 @@ class Failures(JobTest):
 class Guards(JobTest):
     driver = "dir"
 
-    def spare(self):
-        spare = Daemon("dir")
-        self.addCleanup(spare.close)
-        return spare.start()
-
     def test_only_backups_of_the_same_instance_or_volume_expire_a_backup(self):
         name, volume = self.container("db"), self.volume("data")
         job = self.job("namesakes", {"keep.last": "1"})
@@ -288,8 +243,8 @@ class Guards(JobTest):
         store("first")
         recreate()
         store("expires")
-        # Release 1.0.39 wrote no origins.
-        job.shell("restic tag --remove " + ",".join(tag for one in job.snapshots() for tag in one["tags"] if tag.startswith("origin=")))
+        # Release 1.0.39 wrote no origins and IDs.
+        job.shell("restic tag --remove " + ",".join(tag for one in job.snapshots() for tag in one["tags"] if tag.startswith(("origin=", "id=", "server="))))
         store("second")
         recreate()
         self.assertEqual(job.act("verify")["err"].count("has no backup of it"), 2)
@@ -332,7 +287,8 @@ class Guards(JobTest):
         real, spare = self.spare(), self.spare()
         real.lxc("storage", "create", "default", "dir")
         real.lxc("profile", "device", "add", "default", "root", "disk", "path=/", "pool=default")
-        real.lxc("storage", "volume", "create", "default", "data")
+        for name in ("data", "reused"):
+            real.lxc("storage", "volume", "create", "default", name)
         for name in ("next", "web"):
             real.lxc("init", "--empty", name)
             real.lxc("file", "push", "-", f"{name}/file", stdin=name)
@@ -342,9 +298,11 @@ class Guards(JobTest):
         real.lxc("rename", "next", "web")
         real.lxc("storage", "volume", "delete", "default", "data")
         real.troupe("backup", "restore", job.name, "default/data")
+        for verb in ("delete", "create"):
+            real.lxc("storage", "volume", verb, "default", "reused")
         BackupJob(real, "settings", {"repository": job.repository, "configuration": "true", "instances": "!*"}).run()
         done = spare.troupe("backup", "recover", f"repository={job.repository}", f"password={PASSWORD}", check=False)
-        self.assertIn("default/data (it now has the data of an earlier one", done.stderr)
+        self.assertIn("no backup of: storage volume default/default/reused (it now has the data of an earlier one", done.stderr)
         self.assertEqual((spare.get("/1.0/instances"), spare.lxc_out("file", "pull", "web/file", "-")), (["/1.0/instances/web"], "next"))
         self.assertEqual(spare.get("/1.0/storage-pools/default/volumes/custom/data")["name"], "data")
 

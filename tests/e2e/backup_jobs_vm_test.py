@@ -83,7 +83,7 @@ class ChangedBlocks(MachineTest):
         self.daemon.turn("start", restored)
         await_agent(self.daemon, restored)
         self.assertEqual(self.daemon.exec(restored, "cat", "/boot/file").stdout, "later\n")
-        self.assertIn("restore it under another name", self.daemon.troupe("backup", "pull", self.job.name, self.vm, "/root/file", "-", check=False).stderr)
+        self.assertIn("ext4", self.daemon.troupe("backup", "pull", self.job.name, self.vm, "/root/file", "-", check=False).stderr)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ BUILD_SECONDS, BOOT_SECONDS = 780, 240
 SEED = "/var/lib/cloud/seed/nocloud-net"
 # Left out: what takes time, or needs an SSH server.
 SETTINGS = "locale: false\nssh_genkeytypes: []\n"
-MAKE = ["mmdebstrap", "--variant=minbase", "--mode=root", "--include=systemd-sysv,dbus,iproute2,cloud-init",
+MAKE = ["mmdebstrap", "--variant=minbase", "--mode=root", "--include=systemd-sysv,dbus,iproute2,cloud-init,openssh-client",
         *(f"--dpkgopt=path-exclude=/usr/share/{folder}/*" for folder in ("doc", "man", "locale", "i18n", "zoneinfo")),
         "--customize-hook=chroot \"$1\" systemctl enable systemd-networkd", "--customize-hook=chroot \"$1\" systemctl mask systemd-binfmt",
         f"--customize-hook=printf '{SETTINGS}' >\"$1/etc/cloud/cloud.cfg.d/99_test.cfg\"", "bookworm"]

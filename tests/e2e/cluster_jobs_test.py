@@ -6,6 +6,8 @@ from cluster_e2e import Cluster, ClusterTest
 from jobs_e2e import PASSWORD, BackupJob
 from troupe_e2e import eventually
 
+HASH = "sha256sum /bin/busybox /root/* /data/*"
+
 
 class Jobs(ClusterTest):
     @classmethod
@@ -61,9 +63,7 @@ class Jobs(ClusterTest):
 
 
 class Recovery(ClusterTest):
-    """The new cluster lacks the member m3."""
-
-    count, bare = 2, True
+    count, bare = 3, True
 
     def test_a_new_cluster_and_the_repository_bring_everything_back(self):
         lost, first = Cluster(3), self.cluster[0]
@@ -73,23 +73,29 @@ class Recovery(ClusterTest):
         lost[0].lxc("profile", "device", "add", "default", "root", "disk", "path=/", "pool=default")
         lost[0].add_busybox()
         lost[0].lxc("project", "create", "shop", "-c", "limits.containers=5")
-        names = {member: first.name(member) for member in ("m1", "m2", "m3")}
+        names, hashes = {member: first.name(member) for member in ("m1", "m2", "m3")}, {}
         for member, name in names.items():
             lost[0].lxc("init", "busybox", name, "--target", member)
             lost[0].lxc("file", "push", "-", f"{name}/root/file", stdin=member)
             lost[0].lxc("storage", "volume", "create", "default", member, "--target", member)
             lost[0].lxc("storage", "volume", "attach", "default", member, name, "/data")
+            lost[0].turn("start", name)
+            hashes[name] = lost[0].exec(name, "sh", "-ec", f"for d in root data; do head -c 3000000 /dev/urandom >/$d/random; done; {HASH}").stdout
         job = BackupJob(lost[0], "all", {"configuration": "true", "repository": str(first.home / "repository")})
         lost[0].troupe("backup-job", "run", job.name)
         self.assertEqual(lost.close(), [])
         first.troupe("backup", "recover", f"repository={job.repository}", "password=-", stdin=PASSWORD + "\n")
-        places = {"m1": "m1", "m2": "m2", "m3": "m1"}
+        places = {"m1": "m1", "m2": "m2", "m3": "m3" if self.count == 3 else "m1"}
         self.assertEqual(first.locations(), {names[member]: place for member, place in places.items()})
         self.assertEqual({one["name"]: one["location"] for one in first.get("/1.0/storage-pools/default/volumes/custom?recursion=1")}, places)
         for member, name in names.items():
             first.turn("start", name)
-            self.assertEqual(first.exec(name, "cat", "/root/file").stdout, member)
+            self.assertEqual((first.exec(name, "cat", "/root/file").stdout, first.exec(name, "sh", "-ec", HASH).stdout), (member, hashes[name]))
         self.assertEqual(first.lxc_out("project", "get", "shop", "limits.containers"), "5")
+
+
+class RecoveryOnFewerMembers(Recovery):
+    count = 2
 
 
 if __name__ == "__main__":

@@ -2,11 +2,14 @@
 
 import json
 import os
+import pathlib
 import shutil
 
-from troupe_e2e import require, run
+from troupe_e2e import Daemon, DaemonTest, require, run
 
 PASSWORD = "correct horse"
+SFTP_SERVER = pathlib.Path("/usr/lib/openssh/sftp-server")
+MIB = 1 << 20
 
 
 class BackupJob:
@@ -49,6 +52,12 @@ class BackupJob:
     def restore(self, *words, **more):
         return self.daemon.troupe("backup", "restore", self.name, *words, **more)
 
+    def pull(self, what, path, *words):
+        return self.daemon.troupe("backup", "pull", self.name, what, path, "-", *words).stdout
+
+    def command(self, verb, *words, **more):
+        return self.daemon.troupe("backup-job", verb, self.name, *words, **more)
+
     def shell(self, script, directory="/"):
         """Runs a script in which restic knows the repository."""
         environment = {"PATH": os.environ["PATH"], "HOME": str(self.daemon.home), "RESTIC_PASSWORD": PASSWORD, "RESTIC_REPOSITORY": self.repository}
@@ -56,6 +65,59 @@ class BackupJob:
 
     def snapshots(self):
         return json.loads(self.shell("restic snapshots --json --no-lock"))
+
+
+class JobTest(DaemonTest):
+    def job(self, name, config=None):
+        job = BackupJob(self.daemon, name, config)
+        self.addCleanup(job.delete)
+        return job
+
+    def name(self, word):
+        self.addCleanup(self.daemon.delete, self.daemon.name(word), check=False)
+        return self.daemon.name(word)
+
+    def container(self, word, *options):
+        name = self.name(word)
+        self.daemon.lxc("init", "busybox", name, *options)
+        return name
+
+    def volume(self, name, *options):
+        self.daemon.lxc("storage", "volume", "create", "default", name, *options)
+        return self.volume_path(name)
+
+    def volume_path(self, name):
+        self.addCleanup(self.daemon.outcome, "DELETE", f"/1.0/storage-pools/default/volumes/custom/{name}")
+        return volume_path(self.daemon, name)
+
+    def spare(self):
+        spare = Daemon("dir")
+        self.addCleanup(spare.close)
+        return spare.start()
+
+    def disk(self, word, size):
+        """A small file system."""
+        path = self.daemon.home / word
+        path.mkdir()
+        run("mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", path)
+        self.addCleanup(run, "umount", "-l", path)
+        return path
+
+    def refusal(self, *words, **more):
+        done = self.daemon.troupe(*words, check=False, **more)
+        self.assertEqual(done.returncode, 1, done.stdout + done.stderr)
+        return done.stderr
+
+    def write(self, name, text):
+        self.daemon.lxc("file", "push", "-", f"{name}/root/file", stdin=text)
+
+    def read(self, name):
+        return self.daemon.lxc_out("file", "pull", f"{name}/root/file", "-")
+
+
+def volume_path(daemon, name):
+    [path] = (daemon.dir / "storage-pools/default").glob(f"*/default_{name}")
+    return path
 
 
 def open_warnings(daemon):

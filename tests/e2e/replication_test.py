@@ -36,17 +36,85 @@ class Replication(Pair):
         self.near.lxc("storage", "volume", "attach", pool, volume, name, "/data")
         self.volume_file(self.near, volume, pool).write_text(text)
 
-    def test_a_renamed_instance_does_not_fail_over_twice(self):
-        old, new = self.stopped("name-old"), self.name("name-new")
+    def test_a_failover_follows_renames_deletions_and_creations(self):
+        one, two, gone = (self.stopped(f"name-{word}", word) for word in ("one", "two", "gone"))
+        self.near.turn("start", gone)
         self.job("name-*")
         self.replicate()
-        self.near.lxc("rename", old, new)
-        self.write(new, "second")
-        for flags in ((), ("--force",)):
-            self.assertIn("was renamed", self.far.troupe("replication-job", "failover", "standby", *flags, check=False).stderr)
-            self.replicate()
-        self.fail_over(new)
-        self.assertEqual((self.read(old), self.read(new)), ("first", "second"))
+        for old, new in ((one, "aside"), (two, one), ("aside", two)):
+            self.near.lxc("rename", old, new)
+        self.near.delete(gone)
+        late = self.stopped("name-late", "late")
+        self.near.turn("start", late)
+        self.assertEqual(self.fail_over("--dry-run").count("would fail over"), 3)
+        self.assertEqual((self.near.status(late), self.is_there(late), self.read(one)), ("Running", False, "one"))
+        self.assertIn("was deleted on the source", self.fail_over())
+        self.assertEqual([(self.read(name), self.far.status(name)) for name in (one, two, gone, late)],
+                         [("two", "Stopped"), ("one", "Stopped"), ("gone", "Stopped"), ("late", "Running")])
+
+    def test_a_failback_keeps_the_other_copy_in_the_trash(self):
+        name, former = self.stopped("home"), self.name("former")
+        self.near.lxc("config", "set", name, "security.idmap.isolated=true")
+        self.attach_new_volume(name, "home", "first")
+        identity = lambda daemon: [daemon.lxc_out("config", "get", name, f"volatile.{key}") for key in ("uuid", "cloud-init.instance-id", "eth0.hwaddr", "idmap.next")]
+        before = identity(self.near)
+        self.job("home-*")
+        self.replicate()
+        self.write(name, "never replicated")
+        self.near.lxc("snapshot", name, "late")
+        self.fail_over("--force")
+        self.far.turn("start", name)
+        self.far.exec(name, "sh", "-c", "rm /data/file; printf standby | tee /root/file >/data/file")
+        back = lambda verb, *words, **more: self.near.troupe("replication-job", verb, "back", *words, **more)
+        back("create", "instances=home-*", "source.token=" + self.far.lxc_out("config", "trust", "add", "--name", "home").splitlines()[-1])
+        self.addCleanup(back, "delete")
+        self.assertIn("--overwrite", back("run", check=False).stderr)
+        self.assertIn("snapshots that the source lacks", back("run", "--overwrite", check=False).stderr)
+        self.assertEqual((self.read(name, daemon=self.near), self.snapshots(name, self.near)), ("never replicated", ["late"]))
+        self.near.lxc("delete", f"{name}/late")
+        back("run", "--overwrite")
+        back("failover")
+        self.assertEqual(self.near.exec(name, "cat", "/root/file", "/data/file").stdout, "standbystandby")
+        self.assertEqual((identity(self.near), identity(self.far)), (before, before))
+        for entry in self.near.get("/1.0/trash?recursion=1"):
+            self.near.troupe("trash", "restore", entry["id"], former if entry["name"] == name else "former")
+        self.assertEqual((self.read(former, daemon=self.near), self.volume_file(self.near, "former").read_text()), ("never replicated", "first"))
+        self.write(name, "home again")
+        self.far.troupe("replication-job", "run", "standby", "--overwrite")
+        self.assertEqual(self.read(name), "home again")
+        for entry in self.far.get("/1.0/trash"):
+            self.far.outcome("DELETE", entry)
+
+    def test_a_drill_leaves_the_replica_as_it_is_and_the_source_shows_both(self):
+        name = self.stopped("tried")
+        self.attach_new_volume(name, "tried", "first")
+        self.job("tried-*")
+        self.replicate()
+        self.far.troupe("replication-job", "drill", "standby")
+        self.assertEqual(differences(tree_of(self.far, name), tree_of(self.near, name)), [])
+        self.replicate()
+        for shown in (name, "default/tried"):
+            self.assertRegex(self.near.troupe("backup", "status", "-c", "nsrT", "-f", "csv").stdout, f"{shown},OK,.* ago,.* ago")
+
+    def test_a_source_with_another_certificate_is_not_taken_for_dead(self):
+        name = self.stopped("cert")
+        self.near.turn("start", name)
+        self.job("cert-*")
+        self.replicate()
+        self.far.troupe("replication-job", "set", "standby", "source.fingerprint=" + "0" * 64)
+        self.assertIn("--force", self.refused_failover())
+        self.assertEqual((self.near.status(name), self.far.status(name)), ("Running", "Stopped"))
+
+    def test_keys_do_not_make_an_instance_a_replica(self):
+        name, aside = self.stopped("forged"), self.name("aside")
+        self.job("forged-*")
+        self.replicate()
+        keys = [f"{key}={value}" for key, value in self.far.get(f"/1.0/instances/{name}")["config"].items() if key.startswith(("user.", "security."))]
+        for words in (("copy", name, aside), ("delete", name), ("rename", aside, name), ("config", "set", name, *keys)):
+            self.far.lxc(*words)
+        self.write(name, "own", daemon=self.far)
+        self.assertIn("is not a replica of this job", self.refusal())
+        self.assertEqual(self.read(name), "own")
 
     def test_a_namesake_does_not_overwrite_a_replica(self):
         name = self.stopped("same")
@@ -54,8 +122,8 @@ class Replication(Pair):
         self.job("same-*")
         self.replicate()
         urls = "/1.0/storage-pools/default/volumes/custom/same", f"/1.0/instances/{name}"
-        # Release 1.0.39 did not set these keys.
-        unmark = lambda url: self.far.outcome("PATCH", url, {"config": {"user.troupe.replica.origin": "", "user.troupe.replica.created_at": ""}})
+        # These keys only show the state.
+        unmark = lambda url: self.far.outcome("PATCH", url, {"config": {"user.troupe.replica.origin": ""}})
         for url in urls:
             self.assertEqual(unmark(url), (200, ""))
         self.near.lxc("snapshot", name, "one")
