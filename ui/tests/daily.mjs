@@ -157,11 +157,14 @@ scene("a backup job is created, run, and restored from", async () => {
   await button(page, "Create backup job").click();
   for (const [label, value] of Object.entries({
     Name: "nightly",
-    repository: `${stage.home}/repository`,
-    password: "secret",
-    instances: name,
+    Location: `${stage.home}/repository`,
+    Password: "secret",
+    "Repeat the password": "typo",
+    Instances: name,
   }))
     await field(dialog(page), label).fill(value);
+  await shows(dialog(page), "same password twice");
+  await field(page, "Repeat the password").fill("secret");
   await field(page, "Run").selectOption({ label: "Every month" });
   await apply(page, "Create");
   await button(page, "Run now").click();
@@ -170,6 +173,19 @@ scene("a backup job is created, run, and restored from", async () => {
   await field(dialog(page), "Name").fill(named("again"));
   await apply(page, "Restore");
   assert.equal((await instance(named("again"))).config["image.os"], "BusyBox");
+  const id = (await get("/1.0/backup-jobs/nightly/backups"))[0].id.slice(0, 8);
+  await api("PATCH", `/1.0/instances/${name}`, { config: { "user.later": "yes" } });
+  const points = await visit("backups");
+  await shows(row(points, named("again")), "nprotected");
+  await row(points, name).getByRole("link").click();
+  await choose(points, `Actions for ${id}`, "Restore");
+  await points.getByLabel(`Replace ${name}`).check();
+  await apply(points, "Restore");
+  assert.equal((await instance(name)).config["user.later"], undefined);
+  await choose(points, `Actions for ${id}`, "Browse files");
+  await button(points, "etc/").click();
+  const [file] = await Promise.all([points.waitForEvent("download"), choose(points, "Actions for passwd", "Download")]);
+  assert.match(String(await (await file.createReadStream()).toArray()), /^root:/);
   await api("DELETE", "/1.0/backup-jobs/nightly");
 });
 

@@ -65,6 +65,14 @@ export interface BackupStatus {
   last_backup_at: string;
   jobs: string[];
   last_job_at: string;
+  type: string;
+  pool: string;
+  id: string;
+  state: string;
+  replicas: string[];
+  last_replica_at: string;
+  last_test_at: string;
+  uncovered: string[];
 }
 
 export interface JobResult {
@@ -76,6 +84,8 @@ export interface JobState {
   location: string;
   run: JobResult;
   verify: JobResult;
+  prune: JobResult;
+  drill: JobResult;
   next_run_at: string;
   overdue: boolean;
 }
@@ -86,4 +96,19 @@ export interface StoredBackup {
   type: string;
   project: string;
   name: string;
+  pool: string;
+  job: string;
+  resource_id: string;
+  server: string;
+  own: boolean;
+  set: string;
+  pinned: boolean;
+  size: number;
+}
+
+export interface StoredFile {
+  name: string;
+  type: string;
+  size: number;
+  modified_at: string;
 }

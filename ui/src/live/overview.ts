@@ -30,15 +30,17 @@ export const useOverview = () => useMeasured(useLive<ServerOverview>("/1.0/overv
 export const scopeQuery = (project: string) => (project === allProjects ? { "all-projects": true } : { project });
 
 /** Without a project nothing is read. */
-export const useBackupStatus = (project: string | undefined) =>
+export const useBackupStatus = (project: string | undefined, volumes = false) =>
   useLive<BackupStatus[]>(
-    project && withQuery("/1.0/backup-status", scopeQuery(project)),
+    project && withQuery("/1.0/backup-status", { ...scopeQuery(project), volumes }),
     about(
       "instance-snapshot",
       "instance-backup",
       "instance-created",
       "instance-deleted",
       "instance-renamed",
+      "storage-volume",
       "backup-job",
+      "replication-job",
     ),
   );

@@ -6,7 +6,6 @@ import { type Thing, urlOf } from "../changes/things";
 import { about, useLive } from "../live/query";
 import { propose, ReviewDialog } from "../review/review";
 import { askName } from "../review/usual_actions";
-import { size } from "../text/units";
 import { type Action, Actions, type Offered } from "../widgets/actions";
 import { Empty, Loaded, When } from "../widgets/basics";
 import { openDialog } from "../widgets/dialog";
@@ -14,6 +13,7 @@ import { download } from "../widgets/download";
 import { CheckField, SelectField, TextField } from "../widgets/fields";
 import { type Column, Table } from "../widgets/table";
 import { archiveOf, BackupRestoreForm, noteKey, SnapshotRestoreForm } from "./backups/restore_forms";
+import { sizeColumn } from "./backups/stored";
 
 // The snapshots and backups of an instance or a custom volume.
 
@@ -81,7 +81,7 @@ export function exportAction(thing: Thing): Action {
   return { label: "Export", icon: Download, run };
 }
 
-const shortName = ({ name }: Kept) => name.slice(name.lastIndexOf("/") + 1);
+export const shortName = ({ name }: Kept) => name.slice(name.lastIndexOf("/") + 1);
 
 const columns: Column<Kept>[] = [
   {
@@ -94,13 +94,7 @@ const columns: Column<Kept>[] = [
     ),
   },
   { title: "Note", value: (one) => one.config?.[noteKey] ?? one.description ?? "", minor: true, look: "wide" },
-  {
-    title: "Size",
-    value: (one) => one.size ?? 0,
-    cell: (one) => ((one.size ?? 0) > 0 ? size(one.size ?? 0) : ""),
-    look: "number",
-    minor: true,
-  },
+  sizeColumn,
   { title: "Created", value: (one) => Date.parse(one.created_at), cell: (one) => <When time={one.created_at} /> },
   {
     title: "Expires",
@@ -119,66 +113,76 @@ interface Props {
   more?: (name: string) => Offered[];
 }
 
-export function KeptList({ thing, kind, mayManage, mayRestore, withMemory, more }: Props) {
+export function useKept(thing: Thing, kind: KeptKind) {
   const beginning = `${thing.noun === "volume" ? "storage-volume" : "instance"}-${kind.slice(0, -1)}`;
-  const list = useLive<Kept[]>(urlOf(thing, `/${kind}?recursion=1`), about(beginning));
-  const selected = useSignal<ReadonlySet<string>>(new Set());
-  const chosen = (list.data ?? []).map(shortName).filter((name) => selected.value.has(name));
-  const remove = (names: string[], label: string): Action => ({
-    label,
-    icon: Trash2,
-    danger: true,
-    run: () =>
-      propose(
-        "Delete",
-        names.map((name) => [keptDeletion(thing, kind, name)]),
-        { danger: true },
-      ),
-  });
-  const actions = (one: Kept): Offered[] => {
-    const name = shortName(one);
-    const naming = {
-      title: `Rename ${name}`,
-      verb: "Rename",
-      was: name,
-      change: (to: string) => keptRenaming(thing, kind, name, to),
-    };
-    return [
-      mayRestore && {
+  return useLive<Kept[]>(urlOf(thing, `/${kind}?recursion=1`), about(beginning));
+}
+
+const remove = (thing: Thing, kind: KeptKind, names: string[], label: string): Action => ({
+  label,
+  icon: Trash2,
+  danger: true,
+  run: () =>
+    propose(
+      "Delete",
+      names.map((name) => [keptDeletion(thing, kind, name)]),
+      { danger: true },
+    ),
+});
+
+export function keptActions({ thing, kind, mayManage, mayRestore, more }: Props, one: Kept): Offered[] {
+  const name = shortName(one);
+  const naming = {
+    title: `Rename ${name}`,
+    verb: "Rename",
+    was: name,
+    change: (to: string) => keptRenaming(thing, kind, name, to),
+  };
+  return [
+    mayRestore && {
+      label: "Restore",
+      icon: History,
+      run: () => openDialog(<SnapshotRestoreForm thing={thing} name={name} snapshot={one} />),
+    },
+    kind === "backups" &&
+      mayManage && {
         label: "Restore",
         icon: History,
-        run: () => openDialog(<SnapshotRestoreForm thing={thing} name={name} snapshot={one} />),
+        run: () => openDialog(<BackupRestoreForm thing={thing} backup={name} />),
       },
-      kind === "backups" &&
-        mayManage && {
-          label: "Restore",
-          icon: History,
-          run: () => openDialog(<BackupRestoreForm thing={thing} backup={name} />),
-        },
-      kind === "backups" && {
-        label: "Download",
-        icon: Download,
-        run: () => saveArchive(thing, name),
-      },
-      ...(more?.(name) ?? []),
-      mayManage && { label: "Rename", icon: Pencil, run: () => askName(naming) },
-      mayManage && remove([name], "Delete"),
-    ];
-  };
-  const make = { ...(kind === "snapshots" ? snapshotAction(thing, withMemory) : backupAction(thing)), primary: true };
+    kind === "backups" && {
+      label: "Download",
+      icon: Download,
+      run: () => saveArchive(thing, name),
+    },
+    ...(more?.(name) ?? []),
+    mayManage && { label: "Rename", icon: Pencil, run: () => askName(naming) },
+    mayManage && remove(thing, kind, [name], "Delete"),
+  ];
+}
+
+export function SnapshotList(props: Omit<Props, "kind">) {
+  const { thing, mayManage, withMemory } = props;
+  const kind = "snapshots";
+  const list = useKept(thing, kind);
+  const selected = useSignal<ReadonlySet<string>>(new Set());
+  const chosen = (list.data ?? []).map(shortName).filter((name) => selected.value.has(name));
+  const make = { ...snapshotAction(thing, withMemory), primary: true };
   return (
     <>
-      {mayManage && <Actions of={[make, chosen.length > 0 && remove(chosen, `Delete ${chosen.length}`)]} />}
+      {mayManage && (
+        <Actions of={[make, chosen.length > 0 && remove(thing, kind, chosen, `Delete ${chosen.length}`)]} />
+      )}
       <Loaded from={list}>
         {(rows) => (
           <Table
             label={kind}
             rows={rows}
-            columns={columns.filter(({ title }) => kind === "snapshots" || title !== "Note")}
+            columns={columns}
             keyOf={shortName}
             firstOrder="-Created"
             selected={mayManage ? selected : undefined}
-            actions={actions}
+            actions={(one) => keptActions({ ...props, kind }, one)}
             empty={<Empty title={`No ${kind} yet`} />}
           />
         )}

@@ -21,6 +21,7 @@ const tones: Record<string, string[]> = {
     "allow",
     "ready",
     "HEALTH_OK",
+    "protected",
   ],
   busy: [
     "Starting",
@@ -56,6 +57,8 @@ const tones: Record<string, string[]> = {
     "reject",
     "drop",
     "HEALTH_ERR",
+    "unprotected",
+    "overdue",
     "UNREACHABLE",
   ],
 };

@@ -1,6 +1,7 @@
 import { marked, type Token, type Tokens } from "marked";
 import type { ComponentChildren } from "preact";
 import authorization from "../../../docs/how-to/authorization.md";
+import backupChecks from "../../../docs/how-to/backup-checks.md";
 import backupJobs from "../../../docs/how-to/backup-jobs.md";
 import backups from "../../../docs/how-to/backups.md";
 import cloud from "../../../docs/how-to/cloud.md";
@@ -13,6 +14,7 @@ import networks from "../../../docs/how-to/networks.md";
 import profiles from "../../../docs/how-to/profiles.md";
 import projects from "../../../docs/how-to/projects.md";
 import replication from "../../../docs/how-to/replication.md";
+import restore from "../../../docs/how-to/restore.md";
 import sinks from "../../../docs/how-to/sinks.md";
 import pools from "../../../docs/how-to/storage-pools.md";
 import timeline from "../../../docs/how-to/undo.md";
@@ -22,8 +24,8 @@ import webUi from "../../../docs/how-to/web-ui.md";
 /** By the first part of a page's address. The texts are in the page, so that a site without internet has them. */
 const manuals: Record<string, string> = {
   access: authorization,
-  "backup-jobs": backupJobs,
-  backups,
+  "backup-jobs": `${backupJobs}\n${restore}`,
+  backups: `${backupChecks}\n${backups}`,
   cloud,
   cluster,
   create: instances,

@@ -5,11 +5,11 @@ import { instanceThing } from "../../changes/things";
 import { keyOf } from "../../live/instance_set";
 import { allProjects, useInstances } from "../../live/instances";
 import { locate } from "../../live/kinds";
-import { useBackupStatus } from "../../live/overview";
+import { useBackupStatus, useMeasured } from "../../live/overview";
 import { session } from "../../live/session";
-import { moment, size } from "../../text/units";
+import { moment } from "../../text/units";
 import type { Offered } from "../../widgets/actions";
-import { Empty, Loaded, When } from "../../widgets/basics";
+import { Badge, Empty, Loaded, When } from "../../widgets/basics";
 import { openDialog } from "../../widgets/dialog";
 import { Page, Tabs } from "../../widgets/page";
 import { go, href, scope } from "../../widgets/router";
@@ -19,88 +19,89 @@ import { backupAction, exportAction, snapshotAction } from "../kept";
 import { ResourceList } from "../resources/page";
 import { SnapshotScheduleForm, scheduleText } from "./schedule";
 
-type Row = BackupStatus & { instance: Instance };
+type Row = BackupStatus & { instance?: Instance };
 
 const tabOf = (row: Row, tab: string) => href(["instances", row.name, tab], row.project);
 
 const last = (
   title: string,
-  field: "last_snapshot_at" | "last_backup_at" | "last_job_at",
-  minor = true,
+  field: "last_snapshot_at" | "last_job_at" | "last_replica_at" | "last_test_at",
 ): Column<Row> => ({
   title,
   value: (row) => moment(row[field]) ?? 0,
   cell: (row) => <When time={row[field]} never="never" />,
-  minor,
+  minor: true,
 });
+
+const nameOf = ({ pool, name }: Row) => (pool ? `${pool}/${name}` : name);
+const rowKey = (row: Row) => `${row.project}/${nameOf(row)}`;
 
 const columns: Column<Row>[] = [
   {
-    title: "Instance",
-    value: ({ name }) => name,
-    cell: (row) => (
-      <a class="named" href={tabOf(row, "snapshots")}>
-        {scope.value === allProjects ? keyOf(row) : row.name}
-      </a>
-    ),
-  },
-  last("Last snapshot", "last_snapshot_at", false),
-  { title: "Snapshots", value: ({ snapshots }) => snapshots, look: "number", minor: true },
-  {
-    title: "Schedule",
-    value: ({ instance }) => scheduleText(instance.expanded_config["snapshots.schedule"]),
-    minor: true,
-  },
-  last("Last backup", "last_backup_at"),
-  {
-    title: "Backups",
-    value: (row) => row.backups_size,
-    cell: (row) => (row.backups > 0 ? `${row.backups}, ${size(row.backups_size)}` : "0"),
-    look: "number",
-    minor: true,
+    title: "Instance or volume",
+    value: nameOf,
+    cell: (row) => {
+      const name = scope.value === allProjects ? rowKey(row) : nameOf(row);
+      return row.instance ? (
+        <a class="named" href={tabOf(row, "backups")}>
+          {name}
+        </a>
+      ) : (
+        name
+      );
+    },
   },
   {
-    ...last("Last backup job", "last_job_at"),
-    cell: (row) => (
-      <span title={row.jobs.join(", ")}>
-        <When time={row.last_job_at} never={row.jobs.length > 0 ? "not yet" : "–"} />
+    title: "State",
+    value: ({ state }) => state,
+    cell: ({ state, jobs, replicas }) => (
+      <span title={[...jobs, ...replicas].join(", ")}>
+        <Badge text={state === "ok" ? "protected" : state} />
       </span>
     ),
   },
+  last("Last backup", "last_job_at"),
+  last("Last replica", "last_replica_at"),
+  last("Last test restore", "last_test_at"),
+  last("Last snapshot", "last_snapshot_at"),
+  {
+    title: "Snapshot schedule",
+    value: ({ instance }) => (instance ? scheduleText(instance.expanded_config["snapshots.schedule"]) : ""),
+    minor: true,
+  },
+  { title: "Not covered", value: ({ uncovered }) => uncovered.join(", "), minor: true },
 ];
 
 function actionsFor(row: Row): Offered[] {
-  const [thing, can] = [instanceThing(row), (entitlement: string) => mayDo(entitlement, row.instance)];
+  const { instance } = row;
+  if (!instance) return [];
+  const [thing, can] = [instanceThing(row), (entitlement: string) => mayDo(entitlement, instance)];
   return [
     can("can_manage_snapshots") && snapshotAction(thing),
     can("can_edit") && {
       label: "Schedule snapshots",
       icon: CalendarClock,
-      run: () => openDialog(<SnapshotScheduleForm of={row.instance} />),
+      run: () => openDialog(<SnapshotScheduleForm of={instance} />),
     },
     can("can_manage_backups") && backupAction(thing),
     can("can_manage_backups") && exportAction(thing),
     row.snapshots > 0 && { label: "Restore a snapshot", icon: History, run: () => go(tabOf(row, "snapshots")) },
-    row.backups > 0 &&
-      can("can_manage_backups") && { label: "Restore a backup", icon: History, run: () => go(tabOf(row, "backups")) },
+    can("can_manage_backups") && { label: "Restore a backup", icon: History, run: () => go(tabOf(row, "backups")) },
   ];
 }
 
 function Coverage() {
   const instances = new Map(useInstances(scope.value).data?.map((one) => [keyOf(one), one]));
   const rowsOf = (all: BackupStatus[]) =>
-    all.flatMap((one) => {
-      const instance = instances.get(keyOf(one));
-      return instance ? [{ ...one, instance }] : [];
-    });
+    all.map((one): Row => ({ ...one, instance: one.pool ? undefined : instances.get(keyOf(one)) }));
   return (
-    <Loaded from={useBackupStatus(scope.value)}>
+    <Loaded from={useMeasured(useBackupStatus(scope.value, true))}>
       {(all) => (
         <Table
           label="Snapshots and backups"
           rows={rowsOf(all)}
           columns={columns}
-          keyOf={keyOf}
+          keyOf={rowKey}
           nameOf={({ name }) => name}
           actions={actionsFor}
           empty={<Empty title="No instances" />}
@@ -117,7 +118,7 @@ export function BackupsPage() {
       <Tabs
         at={["backups"]}
         of={[
-          ["By instance", () => <Coverage />],
+          ["Status", () => <Coverage />],
           isAdministrator && ["Backup jobs", () => <ResourceList at={locate("backup_job")} />],
           isAdministrator && ["Replication jobs", () => <ResourceList at={locate("replication_job")} />],
         ]}

@@ -19,7 +19,8 @@ import { Page, type Tab, Tabs, useFollowRename } from "../../widgets/page";
 import { href, project as shownProject } from "../../widgets/router";
 import { KeptOperations, OperationCard, subjectOf, tasks } from "../activity/operations";
 import { Events, ofInstance } from "../activity/timeline";
-import { KeptList } from "../kept";
+import { RestorePoints } from "../backups/restore_points";
+import { SnapshotList } from "../kept";
 import { NetworkDoctor } from "../network_doctor";
 import { actionsFor, mayDo, offspringActions } from "./actions";
 import { DisplayTab } from "./display";
@@ -55,16 +56,9 @@ function tabsOf(instance: Instance, query: Query<Instance>): Tab[] {
     ["Devices", () => <InstanceSettings instance={instance} query={query} shows="devices" />],
     [
       "Snapshots",
-      () => (
-        <KeptList
-          thing={thing}
-          kind="snapshots"
-          {...snapshots}
-          more={(one) => offspringActions(project, `${name}/${one}`)}
-        />
-      ),
+      () => <SnapshotList thing={thing} {...snapshots} more={(one) => offspringActions(project, `${name}/${one}`)} />,
     ],
-    can("can_manage_backups") && ["Backups", () => <KeptList thing={thing} kind="backups" mayManage />],
+    can("can_manage_backups") && ["Backups", () => <RestorePoints thing={thing} mayRestore={can("can_edit")} />],
     can("can_access_files") && ["Files", () => <FilesTab instance={instance} />],
     ["Logs", () => <LogsTab instance={instance} />],
     session.value?.rights === "all" && [

@@ -1,29 +1,25 @@
-import { useSignal } from "@preact/signals";
-import { History, Play } from "lucide-preact";
-import type { JobState, StoredBackup } from "../../api/overview";
-import type { Config, Configured } from "../../api/types";
+import { Play } from "lucide-preact";
+import type { JobResult, JobState, StoredBackup } from "../../api/overview";
+import type { Configured } from "../../api/types";
 import { path } from "../../api/urls";
-import { withoutEmpty } from "../../changes/differences";
-import { jobAction, storedBackupRestore } from "../../changes/jobs";
-import { ConfigEditor } from "../../editors/config";
-import { keysFor } from "../../editors/keys";
-import { locate } from "../../live/kinds";
+import { type JobVerb, jobAction } from "../../changes/jobs";
 import { about, useLive } from "../../live/query";
 import { clustered } from "../../live/session";
-import { propose, ReviewDialog } from "../../review/review";
+import { propose } from "../../review/review";
 import { moment } from "../../text/units";
 import { Badge, Card, Empty, Facts, Loaded, When } from "../../widgets/basics";
-import { openDialog } from "../../widgets/dialog";
-import { bound, TextField, type Value } from "../../widgets/fields";
 import { type Column, Table } from "../../widgets/table";
-import { ScheduleField, scheduleText } from "../backups/schedule";
+import { BackupJobFields, ReplicationJobFields } from "../backups/job_fields";
+import { scheduleText } from "../backups/schedule";
+import { sizeColumn, storedActions } from "../backups/stored";
 import { descriptionColumn } from "../columns";
 import { defineView, type View } from "./view";
 
 const useStates = (url: string) => useLive<JobState[]>(`${url}/state`, about("backup-job", "replication-job"));
 
 function statusOf(states: JobState[]): string {
-  if (states.some(({ run }) => run.error)) return "failed";
+  if (states.some(({ run, verify, prune, drill }) => [run, verify, prune, drill].some(({ error }) => error)))
+    return "failed";
   if (states.some(({ overdue }) => overdue)) return "overdue";
   return states.some(({ run }) => moment(run.succeeded_at)) ? "done" : "not run yet";
 }
@@ -32,6 +28,9 @@ function LastResult({ url }: { url: string }) {
   const states = useStates(url).data;
   return states ? <Badge text={statusOf(states)} /> : null;
 }
+
+const resultOf = ({ ended_at, error }: JobResult) =>
+  moment(ended_at) !== undefined && (error || <When time={ended_at} />);
 
 function Results({ url }: { url: string }) {
   const tileOf = (state: JobState) => (
@@ -45,9 +44,9 @@ function Results({ url }: { url: string }) {
           "Last success": <When time={state.run.succeeded_at} never="never" />,
           Error: state.run.error,
           "Next run": <When time={state.next_run_at} never="not scheduled" />,
-          Verified:
-            moment(state.verify.ended_at) !== undefined &&
-            (state.verify.error || <When time={state.verify.ended_at} />),
+          Verified: resultOf(state.verify),
+          Pruned: resultOf(state.prune),
+          "Last drill": resultOf(state.drill),
         }}
       />
     </Card>
@@ -55,31 +54,16 @@ function Results({ url }: { url: string }) {
   return <Loaded from={useStates(url)}>{(states) => <div class="tiles">{states.map(tileOf)}</div>}</Loaded>;
 }
 
-function RestoreForm({ job, backup }: { job: string; backup: StoredBackup }) {
-  const name = useSignal(`${backup.name}-restored`);
-  const jobs = name.value.trim() ? [[storedBackupRestore(job, backup, name.value.trim())]] : "Enter the name.";
-  return (
-    <ReviewDialog title={`Restore ${backup.name}`} verb="Restore" jobs={jobs}>
-      <TextField label="Name" of={name} />
-    </ReviewDialog>
-  );
-}
-
 const storedColumns: Column<StoredBackup>[] = [
   { title: "Name", value: ({ name }) => name },
   { title: "Created", value: (one) => Date.parse(one.created_at), cell: (one) => <When time={one.created_at} /> },
   { title: "Type", value: ({ type }) => (type === "custom" ? "volume" : type), minor: true },
   { title: "Project", value: ({ project }) => project, minor: true },
+  sizeColumn,
+  { title: "Pinned", value: ({ pinned }) => (pinned ? "yes" : ""), minor: true },
 ];
 
 function Stored({ job }: { job: string }) {
-  const actions = (backup: StoredBackup) => [
-    !["server", "unreadable"].includes(backup.type) && {
-      label: "Restore",
-      icon: History,
-      run: () => openDialog(<RestoreForm job={job} backup={backup} />),
-    },
-  ];
   return (
     <Loaded from={useLive<StoredBackup[]>(path`/1.0/backup-jobs/${job}/backups?recursion=1`, about("backup-job"))}>
       {(rows) => (
@@ -90,7 +74,7 @@ function Stored({ job }: { job: string }) {
           keyOf={({ id }) => id}
           nameOf={({ name }) => name}
           firstOrder="-Created"
-          actions={actions}
+          actions={(backup) => storedActions({ job, backup })}
           empty={<Empty title="The repository has no backups yet" />}
         />
       )}
@@ -98,33 +82,16 @@ function Stored({ job }: { job: string }) {
   );
 }
 
-function JobConfig({ type, of, usual }: { type: string; of: Value<Config>; usual: string[] }) {
-  const { schedule = "", ...others } = of.value;
-  const write = (config: Config) => {
-    of.value = withoutEmpty(config);
-  };
-  return (
-    <>
-      <ScheduleField label="Run" of={bound(schedule, (value) => write({ ...others, schedule: value }))} />
-      <ConfigEditor
-        of={bound(others, (config) => write({ schedule, ...config }))}
-        keys={keysFor(locate(type).kind, "").filter(({ name }) => name !== "schedule")}
-        usual={usual}
-      />
-    </>
-  );
-}
-
-function jobView(type: "backup" | "replication", hint: string, usual: string[]): View {
+function jobView(type: "backup" | "replication", own: View<Configured>): View {
   const urlOf = (name: string) => `/1.0/${type}-jobs/${encodeURIComponent(name)}`;
-  const action = (label: string, name: string, verb: "run" | "verify") => ({
+  const action = (label: string, name: string, verb: JobVerb) => ({
     label,
     icon: verb === "run" ? Play : undefined,
     run: () => propose(label, [[jobAction(urlOf(name), name, verb)]]),
   });
   return defineView<Configured>({
     home: [["backups", `${type}-jobs`], "Backups"],
-    hint,
+    ...own,
     columns: [
       {
         title: "Last run",
@@ -132,10 +99,14 @@ function jobView(type: "backup" | "replication", hint: string, usual: string[]):
           config.paused === "true" ? <Badge text="paused" /> : <LastResult url={urlOf(name)} />,
       },
       { title: "Schedule", value: ({ config }) => scheduleText(config.schedule), minor: true },
-      { title: "Destination", value: ({ config }) => config[usual[0] ?? ""] ?? "", look: "code", minor: true },
+      {
+        title: type === "backup" ? "Destination" : "Source",
+        value: ({ config }) => config.repository ?? config["source.address"] ?? "",
+        look: "code",
+        minor: true,
+      },
       descriptionColumn,
     ],
-    fields: { config: (of) => <JobConfig type={`${type}_job`} of={of} usual={usual} /> },
     tabs: ({ name }, editor) => [
       [
         "Status",
@@ -148,17 +119,33 @@ function jobView(type: "backup" | "replication", hint: string, usual: string[]):
       ],
       ["Configuration", () => editor()],
     ],
-    actions: ({ name }) => [action("Run now", name, "run"), type === "backup" && action("Verify", name, "verify")],
+    actions: ({ name }) => [
+      action("Run now", name, "run"),
+      type === "backup" && action("Verify", name, "verify"),
+      action("Run a drill", name, "drill"),
+    ],
   });
 }
 
-export const backupJobView = jobView(
-  "backup",
-  "A backup job stores instances and volumes in an encrypted repository, away from their pool.",
-  ["repository", "password", "instances", "keep.daily"],
-);
-export const replicationJobView = jobView(
-  "replication",
-  "A replication job keeps copies of instances on another server.",
-  ["server", "instances"],
-);
+export const backupJobView = jobView("backup", {
+  hint: "A backup job stores instances and volumes in an encrypted repository, away from their pool.",
+  initial: () => ({
+    config: {
+      schedule: "@daily",
+      "keep.daily": "7",
+      "keep.weekly": "4",
+      "keep.monthly": "6",
+      "verify.schedule": "@weekly",
+    },
+  }),
+  incomplete: ({ config }) => {
+    if (!config?.repository) return "Enter the location.";
+    return config.password ? undefined : "Enter the same password twice.";
+  },
+  fields: { config: (of, whole) => <BackupJobFields of={of} isNew={!("created_at" in whole)} /> },
+});
+export const replicationJobView = jobView("replication", {
+  hint: "A replication job keeps copies of another server's instances here.",
+  initial: () => ({ config: { schedule: "@hourly" } }),
+  fields: { config: (of) => <ReplicationJobFields of={of} /> },
+});

@@ -18,8 +18,9 @@ import { UsedBy } from "../../widgets/links";
 import { Page, Tabs, useFollowRename } from "../../widgets/page";
 import { href, parameter, project, scope } from "../../widgets/router";
 import { type Column, Table } from "../../widgets/table";
+import { RestorePoints } from "../backups/restore_points";
 import { descriptionColumn, projectColumn, usedColumn } from "../columns";
-import { exportAction, KeptList } from "../kept";
+import { exportAction, SnapshotList } from "../kept";
 import { AttachForm, CopyForm, CreateForm, MoveForm } from "./volume_forms";
 
 const kinds: Record<string, string> = { filesystem: "File system", block: "Disk", iso: "ISO image" };
@@ -131,9 +132,8 @@ export function VolumePage({ pool, name }: { pool: string; name: string }) {
               one.content_type !== "iso" && [
                 "Snapshots",
                 () => (
-                  <KeptList
+                  <SnapshotList
                     thing={thing}
-                    kind="snapshots"
                     mayManage={mayDo("can_manage_snapshots", one)}
                     mayRestore={mayDo("can_edit", one)}
                   />
@@ -142,7 +142,7 @@ export function VolumePage({ pool, name }: { pool: string; name: string }) {
               one.content_type !== "iso" &&
                 mayDo("can_manage_backups", one) && [
                   "Backups",
-                  () => <KeptList thing={thing} kind="backups" mayManage />,
+                  () => <RestorePoints thing={thing} mayRestore={mayDo("can_edit", one)} />,
                 ],
               ["Used by", () => <UsedBy urls={one.used_by} />],
             ]}
