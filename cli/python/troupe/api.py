@@ -269,6 +269,14 @@ class Api(Routes):
         """Delete a backup from the repository."""
         return cast("Started", await self._send("DELETE", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}", None, {"target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
+    async def put_backup_job_backup(self, name: str, backup: str, body: m.StoredBackupPut | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> Started:
+        """Pin or unpin a backup."""
+        return cast("Started", await self._send("PUT", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}", body, {"target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
+
+    async def get_backup_job_backup_entries(self, name: str, backup: str, *, path: str | None = None, target: str | None = None) -> list[m.StoredFile]:
+        """List a directory in a backup."""
+        return cast("list[m.StoredFile]", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/entries", None, {"path": path, "target": target}, {}))
+
     async def get_backup_job_backup_files(self, name: str, backup: str, *, path: str | None = None, target: str | None = None) -> bytes:
         """Download a file from a backup, or a directory as a tar archive."""
         return cast("bytes", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/files", None, {"path": path, "target": target}, {}))
@@ -282,12 +290,12 @@ class Api(Routes):
         return cast("list[m.JobState]", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/state", None, {}, {}))
 
     async def post_backup_job_state(self, name: str, body: m.JobStatePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> Started:
-        """Run a backup job, or verify its repository."""
+        """Start an action of a backup job."""
         return cast("Started", await self._send("POST", f"/1.0/backup-jobs/{part(name)}/state", body, {"target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def get_backup_status(self, *, all_projects: bool | None = None, project: str | None = None) -> list[m.BackupStatus]:
-        """List the last snapshot and backup of each instance."""
-        return cast("list[m.BackupStatus]", await self._send("GET", "/1.0/backup-status", None, {"all-projects": all_projects, "project": project}, {}))
+    async def get_backup_status(self, *, all_projects: bool | None = None, project: str | None = None, volumes: bool | None = None) -> list[m.BackupStatus]:
+        """List the last snapshot, backup and replica of each instance and volume."""
+        return cast("list[m.BackupStatus]", await self._send("GET", "/1.0/backup-status", None, {"all-projects": all_projects, "project": project, "volumes": volumes}, {}))
 
     async def get_certificates(self, *, with_access_entitlements: str | None = None, recursion: int | None = 1) -> list[m.Certificate]:
         """List the trusted certificates."""
@@ -1469,6 +1477,10 @@ class Api(Routes):
         """Get a project's usage and limits."""
         return cast("m.ProjectState", await self._send("GET", f"/1.0/projects/{part(name)}/state", None, {}, {}))
 
+    async def post_replica_reports(self, body: m.ReplicaReport | None = None) -> m.Empty:
+        """Report which replicas a standby has of this server."""
+        return cast("m.Empty", await self._send("POST", "/1.0/replica-reports", body, {}, {}))
+
     async def get_replication_jobs(self, *, with_access_entitlements: str | None = None, filter: str | None = None, recursion: int | None = 1) -> list[m.ReplicationJobResource]:
         """List the replication job resources."""
         return cast("list[m.ReplicationJobResource]", await self._send("GET", "/1.0/replication-jobs", None, {"with-access-entitlements": with_access_entitlements, "filter": filter, "recursion": recursion}, {}))
@@ -1514,7 +1526,7 @@ class Api(Routes):
         return cast("list[m.JobState]", await self._send("GET", f"/1.0/replication-jobs/{part(name)}/state", None, {}, {}))
 
     async def post_replication_job_state(self, name: str, body: m.JobStatePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None) -> Started:
-        """Run a replication job, or fail over to its replicas."""
+        """Start an action of a replication job."""
         return cast("Started", await self._send("POST", f"/1.0/replication-jobs/{part(name)}/state", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_resources(self, *, project: str | None = None, target: str | None = None) -> m.HostResources:

@@ -49,13 +49,21 @@ BackupSpec = TypedDict("BackupSpec", {
 BackupStatus = TypedDict("BackupStatus", {
     "backups": int,
     "backups_size": int,
+    "id": str,
     "jobs": list[str],
     "last_backup_at": str,
     "last_job_at": str,
+    "last_replica_at": str,
     "last_snapshot_at": str,
+    "last_test_at": str,
     "name": str,
+    "pool": str,
     "project": str,
+    "replicas": list[str],
     "snapshots": int,
+    "state": str,
+    "type": str,
+    "uncovered": list[str],
 }, total=False)
 BackupsPost = TypedDict("BackupsPost", {
     "compression_algorithm": str,
@@ -738,19 +746,27 @@ JobResult = TypedDict("JobResult", {
     "ended_at": str,
     "error": str,
     "operation": str,
+    "retries": int,
+    "retry_at": str,
     "succeeded_at": str,
 }, total=False)
 JobState = TypedDict("JobState", {
+    "drill": "JobResult",
     "location": str,
     "next_run_at": str,
     "overdue": bool,
+    "prune": "JobResult",
     "run": "JobResult",
     "verify": "JobResult",
 }, total=False)
 JobStatePost = TypedDict("JobStatePost", {
     "action": str,
+    "dry_run": bool,
     "force": bool,
     "instances": list[str],
+    "keep": bool,
+    "overwrite": bool,
+    "password": str,
 }, total=False)
 JobsPost = TypedDict("JobsPost", {
     "config": dict[str, str],
@@ -1340,6 +1356,17 @@ RenameInstance = TypedDict("RenameInstance", {
     "stop_late": bool,
     "target": dict[str, Any] | None,
 }, total=False)
+ReplicaReport = TypedDict("ReplicaReport", {
+    "id": str,
+    "name": str,
+    "replicas": "list[ReplicaReportReplica]",
+}, total=False)
+ReplicaReportReplica = TypedDict("ReplicaReportReplica", {
+    "id": str,
+    "overdue_at": str,
+    "tested_at": str,
+    "updated_at": str,
+}, total=False)
 ReplicationJobResource = TypedDict("ReplicationJobResource", {
     "access_entitlements": list[str],
     "config": dict[str, str],
@@ -1574,14 +1601,38 @@ StoredBackup = TypedDict("StoredBackup", {
     "id": str,
     "job": str,
     "name": str,
+    "own": bool,
+    "pinned": bool,
     "pool": str,
     "project": str,
+    "resource_id": str,
+    "server": str,
+    "set": str,
+    "size": int,
     "type": str,
 }, total=False)
 StoredBackupPost = TypedDict("StoredBackupPost", {
+    "config": dict[str, str],
+    "devices": dict[str, dict[str, str]],
+    "dry_run": bool,
+    "expanded": bool,
+    "in_place": bool,
+    "keep_identity": bool,
     "name": str,
+    "no_trash": bool,
     "pool": str,
+    "profiles": list[str],
     "project": str,
+    "with_volumes": bool,
+}, total=False)
+StoredBackupPut = TypedDict("StoredBackupPut", {
+    "pinned": bool,
+}, total=False)
+StoredFile = TypedDict("StoredFile", {
+    "modified_at": str,
+    "name": str,
+    "size": int,
+    "type": str,
 }, total=False)
 Subscription = TypedDict("Subscription", {
     "acknowledged": str,
