@@ -66,7 +66,7 @@ outcome<void> heal_each_instance(job_context& job, member_id lost, bool rescue) 
     note_healing(job.with, warnings::not_healed, project, url_of_in("instances", project, name), done);
     return done;
   };
-  auto plan = plan_failover(job.records(), lost, rescue);
+  auto plan = plan_failover(job.records(), {lost}, rescue);
   std::vector<resource_task> tasks;
   tasks.reserve(plan.size());
   for (auto& one : plan) tasks.push_back({one.key, [&] { return heal(one); }, one.needs_own_id_range});

@@ -226,7 +226,7 @@ outcome<job_request> plan_job(services& with, const heal_member& request) {
   if (request.why == heal_member::cause::operator_asks && !request.head->plan)
     TRY(check_lease_has_ended(records, request.lost));
   auto name = shown_location(records, location_of_member(request.lost));
-  auto plan = plan_failover(records, request.lost, rescue);
+  auto plan = plan_failover(records, {request.lost}, rescue);
   if (plan.empty() && plan_volume_failover(records, request.lost, rescue).empty())
     return fail(fault::precondition,
                 "Cluster member \"" + name + "\" has no instance on a shared pool that can fail over");

@@ -1,5 +1,6 @@
 #include "actors/cluster/move_plans.hpp"
 
+#include "actors/cluster/failover_capacity.hpp"
 #include "actors/cluster/instance_move.hpp"
 #include "actors/cluster/placement.hpp"
 #include "actors/cluster/placement_records.hpp"
@@ -55,9 +56,9 @@ std::pair<move_action, std::string> evacuation_action(const snapshot& records, s
   return {move_action::migrate, reason};
 }
 
-placer placer_without(const snapshot& records, member_id leaving) {
+placer placer_without(const snapshot& records, const std::set<member_id>& leaving) {
   placer out{records};
-  if (auto* member = out.model().member(leaving)) member->is_available = false;
+  for (auto& member : out.model().members) member.is_available &= !leaving.contains(member.id);
   return out;
 }
 
@@ -137,6 +138,31 @@ int64_t priority_of(const snapshot& records, const spec_record& spec) {
   return std::strtoll(std::string{get(config, "boot.autostart.priority")}.c_str(), nullptr, 10);
 }
 
+/// By whether they run, and then by their priorities.
+auto in_order_of_failover(const snapshot& records, const std::set<member_id>& lost, bool all) {
+  std::multimap<std::pair<bool, int64_t>, spec_record, std::greater<>> out;
+  for (auto member : lost)
+    for (const auto& [where, key] : things_at(records, location_of_member(member))) {
+      auto spec = where == table::instances ? load<schema::InstanceSpec>(records, where, key) : std::nullopt;
+      if (spec && survives_member(records, {where, key}))
+        out.emplace(std::pair{is_meant_to_run(records, member, key), priority_of(records, *spec)},
+                    all ? without_lost_disks(records, *spec) : *spec);
+    }
+  return out;
+}
+
+void choose_despite_stopped(planned_move& one, const snapshot& records, placer& places,
+                            const std::map<member_id, reservation>& idle) {
+  auto count_stopped = [&](int times) {
+    for (const auto& [id, reserved] : idle)
+      if (auto* member = places.model().member(id)) member->reserved.add(reserved, times);
+  };
+  one.refusal.reset();
+  count_stopped(-1);
+  choose_targets(one, records, places, failover_targets_max);
+  count_stopped(1);
+}
+
 } // namespace
 
 bool is_bound_to_host(const snapshot& records, schema::InstanceSpec::Reader instance) {
@@ -163,7 +189,7 @@ std::string evacuation_note(const spec_record& spec) {
 
 move_plan plan_evacuation(const snapshot& records, const std::string& mode) {
   move_plan out;
-  auto places = placer_without(records, own_member(records));
+  auto places = placer_without(records, {own_member(records)});
   auto here = own_location(records);
   for (auto& spec : load_by_age<schema::InstanceSpec>(records, table::instances, "")) {
     if (location_in(table::instances, spec.bytes()) != here) continue;
@@ -203,26 +229,25 @@ move_plan plan_return(const snapshot& records) {
   return out;
 }
 
-move_plan plan_failover(const snapshot& records, member_id lost, bool all) {
-  std::multimap<int64_t, spec_record, std::greater<>> by_priority;
-  for (auto& [where, key] : things_at(records, location_of_member(lost))) {
-    auto spec = where == table::instances ? load<schema::InstanceSpec>(records, where, key) : std::nullopt;
-    if (spec && survives_member(records, {where, key}))
-      by_priority.emplace(priority_of(records, *spec), all ? without_lost_disks(records, *spec) : *spec);
-  }
+move_plan plan_failover(const snapshot& records, const std::set<member_id>& lost, bool all) {
   move_plan out;
   auto places = placer_without(records, lost);
-  for (auto& [priority, spec] : by_priority) {
+  std::optional<std::map<member_id, reservation>> idle; // read only if it is needed
+  for (const auto& [rank, spec] : in_order_of_failover(records, lost, all)) {
+    auto [runs, priority] = rank;
     auto effective = spec.read([&](auto s) { return expand(records, s); });
     auto mode = get(effective.config, "cluster.evacuate", "auto");
     if (mode == "stop" && !all) continue;
     auto& one = out.emplace_back(plan_for(records, spec));
     one.what = move_action::take_over;
     one.reason = "It is on a shared pool, and its priority is " + std::to_string(priority);
-    if (!all && mode == "auto" && spec.read([&](auto s) { return is_bound_to_host(records, s); }))
+    if (!all && mode == "auto" && spec.read([&](auto s) { return is_bound_to_host(records, s); })) {
       one.refusal = {fault::wrong_state, host_bound};
-    else
-      choose_targets(one, records, places, failover_targets_max, all);
+      continue;
+    }
+    choose_targets(one, records, places, failover_targets_max, all);
+    if (one.refusal && runs && !all)
+      choose_despite_stopped(one, records, places, idle ? *idle : idle.emplace(reserved_by_stopped(records)));
     if (all && !one.refusal) drop_older_targets(one);
   }
   return out;

@@ -5,6 +5,8 @@
 #include "actors/records/members.hpp"
 #include "actors/records/volume_records.hpp"
 
+#include <set>
+
 namespace troupe {
 
 // What an evacuation, a restore or a failover does: pure functions of the records, so a client can see it first.
@@ -36,9 +38,9 @@ std::string evacuation_note(const spec_record& spec);
 move_plan plan_evacuation(const snapshot& records, const std::string& mode);
 /// For the instances that this member's evacuation has moved or stopped. Those that it may no longer have stay.
 move_plan plan_return(const snapshot& records);
-/// For the instances of that member on shared pools, by boot.autostart.priority. `all`: also those that are meant to
-/// stay with their member.
-move_plan plan_failover(const snapshot& records, member_id lost, bool all);
+/// For the instances of these members on shared pools: the running ones first, then by boot.autostart.priority. `all`:
+/// also those that are meant to stay with their member.
+move_plan plan_failover(const snapshot& records, const std::set<member_id>& lost, bool all);
 
 struct volume_failover {
   volume_place volume;

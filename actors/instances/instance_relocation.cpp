@@ -149,15 +149,18 @@ void add_volume_takeover(saga& plan, const snapshot& records, const to_instance&
   plan.after.push_back(replaced_step(whom, replacement));
 }
 
-bool was_running(const snapshot& records, member_id on, const std::string& key, const status_record& reported) {
+} // namespace
+
+bool is_meant_to_run(const snapshot& records, member_id on, const std::string& key) {
+  auto reported =
+      load<schema::InstanceStatus>(records, table::reports, report_key(location_of_member(on), table::statuses, key))
+          .value_or(status_record{});
   if (auto move = find_move(records, key); move && move->read([](auto m) { return m.getStarts(); })) return true;
   auto down_with_host = words_of(records.get(table::counters, shutdown_note(on)).value_or(""));
   auto state = reported.read([](auto s) { return s.getState(); });
   return state == instance_state::RUNNING || state == instance_state::FROZEN || state == instance_state::STARTING ||
          has_gone_down(reported) || std::count(down_with_host.begin(), down_with_host.end(), key) > 0;
 }
-
-} // namespace
 
 bool can_stop_late(const snapshot& records, schema::InstanceSpec::Reader instance, member_id to) {
   constexpr uint32_t rounds_format = 14;
@@ -270,7 +273,7 @@ outcome<std::shared_ptr<saga>> plan_takeover(const services& with, const envelop
       std::make_shared<saga>(saga{"instance.takeover", "Taking over instance of an offline member", request.head});
   auto status = status_record::make([&](auto s) {
     s.setLastUsedAt(reported.read([](auto was) { return was.getLastUsedAt(); }));
-    s.setGoneDown(may_start && was_running(records, from, key, reported));
+    s.setGoneDown(may_start && is_meant_to_run(records, from, key));
   });
   commit_arrival(*plan, records, whom, *spec, status, "instance-healed");
   if (!may_start) plan->commit.writes.push_back(placement_waiver()); // else its member could not be removed

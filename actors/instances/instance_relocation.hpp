@@ -36,4 +36,7 @@ outcome<std::shared_ptr<saga>> plan_arrival(const services& with, const envelope
 /// if it was running. The LEASE actor performs its steps.
 outcome<std::shared_ptr<saga>> plan_takeover(const services& with, const envelope<schema::InstanceTakeover>& request);
 
+/// Whether a failover from that member would start the instance. `key`: PROJECT/NAME.
+bool is_meant_to_run(const snapshot& records, member_id on, const std::string& key);
+
 } // namespace troupe

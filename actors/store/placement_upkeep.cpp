@@ -1,5 +1,7 @@
 #include "actors/store/placement_upkeep.hpp"
 
+#include "actors/cluster/failover_capacity.hpp"
+#include "actors/instances/instance_relocation.hpp"
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/move_records.hpp"
@@ -112,6 +114,17 @@ private:
     return move && move->read([](auto m) { return m.getIsCopy(); });
   }
 
+  bool fits_in_failover(member_model member, const reservation& more) {
+    auto fails_over = [&](const placement_change& one) {
+      auto from = one.before ? one.before->model.member : member.id;
+      return from != member.id && is_revoked(find_lease(records_, from)) &&
+             is_meant_to_run(records_, from, one.before->key);
+    };
+    if (!std::ranges::all_of(changes_, fails_over)) return false;
+    member.reserved.add(reserved_by_stopped(records_)[member.id], -1);
+    return refusal_by_ratios(cluster().policy, member, more).empty();
+  }
+
   outcome<void> check_capacity() {
     auto policy = changes_.empty() ? placement_policy{} : placement_policy_of(records_);
     if (policy.memory_ratio + policy.cpu_ratio + policy.disk_ratio == 0 && !policy.has_failover_reserve) return {};
@@ -124,7 +137,8 @@ private:
       }
     for (auto& [id, more] : growth)
       if (auto* member = cluster().member(id))
-        if (auto refusal = refusal_by_ratios(policy, *member, more); !refusal.empty())
+        if (auto refusal = refusal_by_ratios(policy, *member, more);
+            !refusal.empty() && !fits_in_failover(*member, more))
           return fail(fault::wrong_state, "Cluster member \"" + member->name + "\" " + std::string{refusal});
     auto refusal = refusal_by_reserve(cluster(), total);
     return refusal.empty() ? outcome<void>{} : fail(fault::wrong_state, "The change " + std::string{refusal});
