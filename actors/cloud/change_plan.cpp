@@ -5,6 +5,7 @@
 #include "actors/cloud/disk_removal.hpp"
 #include "actors/cloud/inventory.hpp"
 #include "actors/cloud/setup_plan.hpp"
+#include "actors/cluster/move_plans.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/lost_member.hpp"
 #include "actors/records/ovn_records.hpp"
@@ -212,6 +213,18 @@ void note_lost_member(const snapshot& records, const member_facts& member, plann
   }
 }
 
+void note_evacuation(const snapshot& records, member_id member, findings& into) {
+  for (const auto& one : plan_evacuation(records, member, "")) {
+    auto& note = into.notes.emplace_back("The " + title_of_resource({table::instances, one.key}));
+    if (one.refusal)
+      note += " CANNOT MOVE: " + one.refusal->message;
+    else if (one.to.empty())
+      note += (one.what == planned_move::action::stop ? " is STOPPED: " : " stays: ") + one.reason;
+    else
+      note += (one.restarts ? " is RESTARTED on " : " moves to ") + one.to.front().name;
+  }
+}
+
 outcome<assignment> leaving_member(const snapshot& records, planned_change& plan) {
   auto member = TRY(named_member(records, plan));
   auto& name = plan.job.request.member;
@@ -223,6 +236,7 @@ outcome<assignment> leaving_member(const snapshot& records, planned_change& plan
   if (!plan.job.is_lost && member.maintenance)
     return fail(fault::wrong_state, "The member " + name + " is in maintenance; end that first");
   if (known && plan.job.is_lost) note_lost_member(records, *known, plan);
+  if (!plan.job.is_lost) note_evacuation(records, member.id, plan.found);
   return member;
 }
 
@@ -276,7 +290,10 @@ outcome<void> plan_disk_removal(cloud_host& host, planned_change& plan) {
 }
 
 outcome<void> plan_maintenance(cloud_host& host, planned_change& plan) {
-  return online_member(host.with.db.read(), plan).map([](auto&&) {});
+  auto records = host.with.db.read();
+  auto member = TRY(online_member(records, plan));
+  if (plan.job.request.action == "enter-maintenance") note_evacuation(records, member.id, plan.found);
+  return {};
 }
 
 // This member comes last, because its upgrade interrupts the job.

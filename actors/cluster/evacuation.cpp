@@ -105,7 +105,7 @@ void forget_evacuees(batch& into, const snapshot& records) { erase_all(into, rec
 
 outcome<void> evacuate_member(job_context& job, const std::string& mode) {
   TRY(reach_state(job, member_state::EVACUATING, note_evacuees));
-  auto plan = plan_evacuation(job.records(), mode);
+  auto plan = plan_evacuation(job.records(), job.self(), mode);
   TRY(for_each_planned(job, "Move or stop the instances", plan, evacuate_instance));
   return reach_state(job, member_state::EVACUATED);
 }

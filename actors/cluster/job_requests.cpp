@@ -215,7 +215,7 @@ outcome<job_request> plan_job(services& with, const envelope<schema::ClusterMemb
       {},
       [restores, mode = mode](job_context& job) { return (restores ? restore_member : evacuate_member)(job, mode); }};
   if ((request.head->plan || !request.head->demands.plan.empty()) && mode != "skip")
-    out.plan = restores ? plan_return(records) : plan_evacuation(records, mode);
+    out.plan = restores ? plan_return(records) : plan_evacuation(records, own_member(records), mode);
   return out;
 }
 

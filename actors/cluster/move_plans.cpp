@@ -187,15 +187,16 @@ std::string evacuation_note(const spec_record& spec) {
   return std::string{evacuated_prefix} + std::to_string(spec.read([](auto s) { return s.getId(); }));
 }
 
-move_plan plan_evacuation(const snapshot& records, const std::string& mode) {
+move_plan plan_evacuation(const snapshot& records, member_id of, const std::string& mode) {
   move_plan out;
-  auto places = placer_without(records, {own_member(records)});
-  auto here = own_location(records);
+  auto places = placer_without(records, {of});
+  auto here = location_of_member(of);
   for (auto& spec : load_by_age<schema::InstanceSpec>(records, table::instances, "")) {
     if (location_in(table::instances, spec.bytes()) != here) continue;
     auto& one = out.emplace_back(plan_for(records, spec));
     std::tie(one.what, one.reason) = spec.read([&](auto s) { return evacuation_action(records, s, mode); });
-    bool runs = is_running_here(records, one.key);
+    bool runs = of == own_member(records) ? is_running_here(records, one.key)
+                                          : spec.read([&](auto s) { return is_shown_running(records, s); });
     one.restarts = runs && one.what == move_action::migrate;
     if (one.what != move_action::stop)
       choose_targets(one, records, places, 1);

@@ -34,8 +34,8 @@ bool is_bound_to_host(const snapshot& records, schema::InstanceSpec::Reader inst
 inline constexpr std::string_view evacuated_prefix = "cluster/evacuated/";
 std::string evacuation_note(const spec_record& spec);
 
-/// For this member's instances. `mode`: a value of cluster.evacuate for all; empty: each one's own.
-move_plan plan_evacuation(const snapshot& records, const std::string& mode);
+/// For that member's instances. `mode`: a value of cluster.evacuate for all; empty: each one's own.
+move_plan plan_evacuation(const snapshot& records, member_id of, const std::string& mode);
 /// For the instances that this member's evacuation has moved or stopped. Those that it may no longer have stay.
 move_plan plan_return(const snapshot& records);
 /// For the instances of these members on shared pools: the running ones first, then by boot.autostart.priority. `all`:

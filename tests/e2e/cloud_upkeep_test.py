@@ -30,7 +30,7 @@ class Upkeep(CloudTest):
         m1.troupe("storage", "volume", "create", "remote-fs", "shared")
         cloud.await_clean()
 
-        cloud.command(m1, "maintenance", "enter", "m2")
+        self.assertIn(f'{name}" is RESTARTED on', cloud.command(m1, "maintenance", "enter", "m2").stdout)
         self.assertNotEqual(m1.locations()[name], "m2")
         self.assertEqual([service for member, service in self.pids(cloud) if member == "m2" and service.startswith("ceph")], [])
         self.assertEqual(cloud.ceph("osd", "dump")["crush_node_flags"], {"m2-2": ["noout"]})

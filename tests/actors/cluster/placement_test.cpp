@@ -119,7 +119,7 @@ TEST_CASE_METHOD(three_hosts,
   REQUIRE(
       commit({group("g", "compact", "strict"), group("h", "spread", "strict"), instance("a", 1, in_group),
               instance("b", 1, in_group), instance("x", 1, apart), instance("y", 2, apart), instance("z", 3, apart)}));
-  auto plan = plan_evacuation(db->read(), "migrate");
+  auto plan = plan_evacuation(db->read(), 1, "migrate");
   REQUIRE(plan.size() == 3);
   CHECK(plan[0].to.at(0).id == plan[1].to.at(0).id);
   CHECK_THAT(plan[2].refusal.value().message, has_text("m2 has another instance of placement group \"h\""));
