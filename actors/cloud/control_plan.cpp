@@ -89,7 +89,9 @@ ceph_layout layout_for(const std::vector<storage_host>& hosts, const std::option
   auto at_most_three = [](size_t count) {
     return static_cast<uint32_t>(std::clamp<size_t>(count, 1, replicas_wanted));
   };
-  if (domains.size() >= replicas_wanted) return {"rack", replicas_wanted};
+  // While the domains are being named, each of the first hosts would have to hold a whole copy.
+  bool has_all_domains = !domains.contains("default") || (now && now->type == "rack");
+  if (domains.size() >= replicas_wanted && has_all_domains) return {"rack", replicas_wanted};
   if (now && now->type != "osd") return {"host", std::max(now->replicas, at_most_three(hosts.size()))};
   if (hosts.size() > 1) return {"host", at_most_three(hosts.size())};
   return {"osd", std::max(now ? now->replicas : 0, at_most_three(disks_on(hosts)))};

@@ -87,6 +87,8 @@ TEST_CASE("the layout of Ceph grows with the cloud, and does not shrink") {
   CHECK(layout_for({{"a", 1}, {"a", 1}, {"b", 1}}, ceph_layout{"host", 2}) == ceph_layout{"host", 3});
   CHECK(layout_for({{"a", 1}, {"b", 1}, {"c", 1}}, ceph_layout{"host", 3}) == ceph_layout{"rack", 3});
   CHECK(layout_for({{"a", 1}, {"b", 1}}, ceph_layout{"rack", 3}) == ceph_layout{"host", 3});
+  for (const auto* type : {"host", "rack"})
+    CHECK(layout_for({{"a", 1}, {"b", 1}, {"default", 1}}, ceph_layout{type, 3}) == ceph_layout{type, 3});
   CHECK(!holds_all_copies({{"a", 5}, {"b", 5}}, {"host", 3}));
   CHECK(holds_all_copies({{"a", 3}}, {"osd", 3}));
 }
