@@ -112,6 +112,7 @@ struct Cloud {
     state  @2 :Text;
     device @3 :Text;                      # the kernel's name, such as /dev/sdb; empty: its label was not found
     serial @4 :Text;
+    problem @5 :Text;                     # why it has failed
   }
 }
 
@@ -134,6 +135,7 @@ struct CloudSpec {
   origin      @12 :Origin;
   stoppedInstances @13 :List(Text);       # by the shutdown, as PROJECT/NAME
   healingThreshold @14 :Text;             # before the shutdown
+  hadNoout    @15 :Bool;                  # the same
   struct Origin {
     # What an undo restores.
     wasClustered @0 :Bool;
@@ -192,7 +194,11 @@ struct CloudMemberStatus {
   installProblem  @7 :Text;
   controlRestarts @8 :UInt32;
   diskRestarts    @9 :UInt32;
-  struct Osd { uuid @0 :Text; number @1 :Int32; device @2 :Text; serial @3 :Text; }
+  lacksOnlyDisks @10 :Bool;               # all else runs, and `problem` is that of a failed disk
+  struct Osd {
+    uuid @0 :Text; number @1 :Int32; device @2 :Text; serial @3 :Text;
+    problem @4 :Text;                     # the disk has failed: it is missing, or its OSD keeps exiting
+  }
 }
 
 struct CloudJob {

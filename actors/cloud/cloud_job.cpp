@@ -31,7 +31,7 @@ outcome<void> check_applied(const snapshot& records, member_id id) {
   auto status = status_of(records, id);
   auto name = name_of(records, *member);
   if (status.revision != member->revision) return not_yet("Waiting for " + name);
-  if (status.problem.empty()) return {};
+  if (status.problem.empty() || status.lacks_only_disks) return {};
   return fail(status.is_fatal ? fault::invalid : fault::unavailable, name + ": " + status.problem);
 }
 

@@ -36,7 +36,7 @@ public:
   outcome<void> await(seconds patience, const std::function<outcome<void>(const snapshot&)>& check) const;
   /// The same at intervals, for what reports no changes, such as Ceph.
   outcome<void> retry(seconds patience, const std::function<outcome<void>()>& attempt) const;
-  /// Waits until these members run what their assignments say.
+  /// Waits until these members run what their assignments say, but for disks that have failed.
   outcome<void> await_members(const std::vector<member_id>& members) const;
 
   /// A request about the member, instance, pool or network `name`. `choose` sets the union.

@@ -37,12 +37,12 @@ CLOUD_FIELDS(assigned_disk, uuid, path, identity, wipe, state)
 CLOUD_FIELDS(assignment, id, server, service_name, address, ceph_address, underlay, uplink, local_disk, disks, control,
              control_serial, power, maintenance, leaving, released, was_member, https_address, installs,
              control_restarts, disk_restarts, revision)
-CLOUD_FIELDS(osd_number, uuid, number, device, serial)
+CLOUD_FIELDS(osd_number, uuid, number, device, serial, problem)
 CLOUD_FIELDS(member_status, revision, problem, is_fatal, osds, chassis, versions, installs, install_problem,
-             control_restarts, disk_restarts)
+             control_restarts, disk_restarts, lacks_only_disks)
 CLOUD_FIELDS(cloud_origin, was_clustered, config, devices, created, https_address)
 CLOUD_FIELDS(cloud_spec, state, id, setup, has_ceph, userspace, local_driver, serial, crush_type, replicas, crush_domains,
-             host_bridge, planned, origin, stopped_instances, healing_threshold)
+             host_bridge, planned, origin, stopped_instances, healing_threshold, had_noout)
 CLOUD_FIELDS(cloud_secrets, monitor_key, admin_key, certificate, key)
 CLOUD_FIELDS(job_record, operation, request, members, done, disks, is_lost)
 #undef CLOUD_FIELDS

@@ -43,15 +43,19 @@ json view_of_member(const snapshot& records, const cloud_spec& spec, const assig
     if (disk.state == disk_state::draining && word != "Removed" && !find_job(records))
       problems.push_back(name + ": The removal of " + present_path(status, disk) +
                          " was interrupted; repeat it, or keep the disk with troupe cloud disk add");
+    if (!osd.problem.empty() && word == "Degraded")
+      problems.push_back(name + ": " + osd.problem + "; if it is dead, run troupe cloud disk remove " + name + " osd." +
+                         std::to_string(osd.number) + " --force");
     disks.push_back({{"path", present_path(status, disk)},
                      {"osd", osd.number},
                      {"device", osd.device},
                      {"serial", osd.serial},
+                     {"problem", osd.problem},
                      {"state", disk_words[static_cast<size_t>(disk.state)]}});
   }
   if (word == "Offline") problems.push_back(name + " is offline");
   if (word == "Removed") problems.push_back(name + " is not yet removed from Ceph and OVN");
-  if (word != "Offline" && word != "Removed" && !status.problem.empty())
+  if (word != "Offline" && word != "Removed" && !status.problem.empty() && !status.lacks_only_disks)
     problems.push_back(name + ": " + status.problem);
   if (auto member = find_member(records, one.id)) {
     status.versions["troupe"] = member->record.read([](auto m) { return text(m.getVersion()); });

@@ -43,9 +43,12 @@ public:
       : host_{host}, of_{std::move(of)}, own_{of_.own}, status_{status_of(host.with.db.read(), own_.id)} {}
 
   outcome<void> apply() {
+    for (auto& osd : status_.osds) osd.problem.clear();
     note(own_.released ? release() : serve());
     if (host_.is_stopping) return {};
     status_.revision = own_.revision;
+    status_.lacks_only_disks = result_ && !failed_disk_;
+    note(failed_disk_);
     status_.problem = result_ ? "" : result_.error().message;
     status_.is_fatal = !result_ && result_.error().code == fault::invalid;
     note(is_current() ? report() : tl::unexpected{no_majority()});
@@ -55,6 +58,15 @@ public:
 private:
   void note(const outcome<void>& done) {
     if (!done && (result_ || done.error().code == fault::invalid)) result_ = done;
+  }
+
+  // Ceph has other copies of a disk that once worked, so no step waits for it.
+  void note_disk(const assigned_disk& disk, const outcome<void>& done) {
+    auto osd = std::ranges::find(status_.osds, disk.uuid, &osd_number::uuid);
+    if (done || osd == status_.osds.end() || disk.state == disk_state::creating || disk.state == disk_state::removed)
+      return note(done);
+    osd->problem = done.error().message;
+    if (failed_disk_) failed_disk_ = done;
   }
 
   // Data is deleted only on records that are known to be current.
@@ -96,7 +108,7 @@ private:
     if (is_current()) note(remove_former_control());
     if (runs_control()) note(start_control());
     if (of_.spec.has_ovn()) note(start_chassis());
-    for (auto& disk : own_.disks) note(host_.is_stopping ? outcome<void>{} : serve_disk(disk));
+    for (auto& disk : own_.disks) note_disk(disk, host_.is_stopping ? outcome<void>{} : serve_disk(disk));
     if (runs_control() && runs_osds() && of_.spec.has_ceph) note(start_ceph_clients());
     if (own_.power != power_level::running) return {};
     if (runs_control()) TRY(check_control());
@@ -191,7 +203,7 @@ private:
     for (auto& disk : own_.disks)
       if (known[disk.uuid].is_up)
         disks_up_.insert(disk.uuid);
-      else if (runs_osd(disk))
+      else if (runs_osd(disk) && osd_of(status_, disk).problem.empty())
         note(fail(fault::unavailable, "The OSD on " + present_path(status_, disk) + " is not up"));
     return {};
   }
@@ -250,7 +262,7 @@ private:
   const share of_;
   const assignment& own_;
   member_status status_;
-  outcome<void> result_;
+  outcome<void> result_, failed_disk_;
   bool is_control_up_ = false;
   std::set<std::string> disks_up_;
 };

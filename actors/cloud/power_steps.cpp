@@ -83,9 +83,13 @@ outcome<void> check_states(const cloud_job& job, const std::vector<cloud_instanc
 
 // Hosts that are switched off one after the other must not count as lost.
 outcome<void> suspend_failover(const cloud_job& job) {
-  TRY(job.edit([](cloud_edit& cloud) {
-    if (std::exchange(cloud.spec.state, cloud_state::stopped) == cloud_state::ready)
-      cloud.spec.healing_threshold = cloud.records.get(table::config, healing_key).value_or("");
+  bool asks_ceph = job.spec().has_ceph && job.spec().state == cloud_state::ready;
+  bool has_noout = asks_ceph && job.in_ceph([](auto& ceph) { return ceph.has_noout(); })
+                                    .value_or(false); // a dead Ceph must not keep the instances from stopping
+  TRY(job.edit([&](cloud_edit& cloud) {
+    if (std::exchange(cloud.spec.state, cloud_state::stopped) != cloud_state::ready) return;
+    cloud.spec.healing_threshold = cloud.records.get(table::config, healing_key).value_or("");
+    cloud.spec.had_noout = has_noout;
   }));
   return patch_server(job, {{healing_key, ""}});
 }
@@ -144,7 +148,8 @@ outcome<void> await_pools(const cloud_job& job) {
   if (!job.spec().has_ceph) return {};
   return job.retry(std::chrono::minutes{10}, [&]() -> outcome<void> {
     TRY(job.in_ceph([&](auto& ceph) { return ceph.check_all_active(); }));
-    TRY(job.in_ceph([&](auto& ceph) { return ceph.set_noout("", false); }));
+    if (job.spec().state == cloud_state::stopped && !job.spec().had_noout)
+      TRY(job.in_ceph([&](auto& ceph) { return ceph.set_noout("", false); }));
     for (auto id : online_members(job.records())) TRY(check_ceph_pools(job, id));
     return {};
   });

@@ -77,8 +77,14 @@ outcome<void> restart_control(const cloud_job& job, member_id id) {
 
 outcome<void> restart_disks(const cloud_job& job, member_id id) {
   if (auto spec = job.spec(); spec.crush_type != "osd" && spec.replicas > 1) TRY(await_may_stop(job, id, false, true));
+  auto before = status_of(job.records(), id);
   TRY(request_action(job, id, &assignment::disk_restarts, &member_status::disk_restarts));
-  return job.await_members({id});
+  TRY(job.await_members({id}));
+  for (const auto& osd :
+       status_of(job.records(), id).osds) // the new release may do the same to the other members' disks
+    if (!osd.problem.empty() && osd_of(before, {osd.uuid}).problem.empty())
+      return fail(fault::backend_failed, osd.problem);
+  return {};
 }
 
 outcome<void> finish_upgrade(const cloud_job& job) {

@@ -140,6 +140,10 @@ outcome<void> ceph_admin::set_noout(const std::string& host, bool on) {
       .map([](auto&&) {});
 }
 
+outcome<bool> ceph_admin::has_noout() {
+  return std::ranges::count(TRY(run("osd dump")).value("flags_set", names{}), "noout") > 0;
+}
+
 outcome<void> ceph_admin::remove_control(const std::string& name) {
   TRY(unless_missing(run("mon rm", {{"name", name}})));
   for (auto* kind : {"mgr.", "mds."}) TRY(unless_missing(run("auth rm", {{"entity", kind + name}})));

@@ -46,6 +46,8 @@ public:
 
   /// Keeps Ceph from moving data off OSDs that are down. `host` empty: all OSDs.
   outcome<void> set_noout(const std::string& host, bool on);
+  /// For all OSDs.
+  outcome<bool> has_noout();
   /// Removes the monitor, and the keys of the manager and the metadata server of that name.
   outcome<void> remove_control(const std::string& name);
   outcome<void> remove_host(const std::string& name);

@@ -114,7 +114,7 @@ using assignments = std::vector<assignment>;
 struct osd_number {
   std::string uuid;
   int number = -1;
-  std::string device = {}, serial = {};
+  std::string device = {}, serial = {}, problem = {};
 };
 struct member_status {
   uint32_t revision = 0;
@@ -126,6 +126,7 @@ struct member_status {
   uint32_t installs = 0;
   std::string install_problem = {};
   uint32_t control_restarts = 0, disk_restarts = 0;
+  bool lacks_only_disks = false;
 };
 
 /// The number is -1 if the disk has no OSD yet.
@@ -163,6 +164,7 @@ struct cloud_spec {
   cloud_origin origin = {};
   names stopped_instances = {};
   std::string healing_threshold = {};
+  bool had_noout = false;
 
   bool has_ovn() const { return setup.network.type == "ovn"; }
   bool has_cephfs() const { return has_ceph && setup.ceph.cephfs; }

@@ -17,7 +17,7 @@ namespace {
 std::string disks_cell(const json& member) {
   std::vector<std::string> lines;
   for (auto& disk : member.value("disks", json::array())) {
-    auto state = text_of(disk, "state");
+    auto state = text_of(disk, "problem").empty() ? text_of(disk, "state") : "failed";
     int osd = disk.value("osd", -1);
     auto path = text_of(disk, "path"), device = text_of(disk, "device"), serial = text_of(disk, "serial");
     if (!serial.empty() && path.find(serial) == path.npos) path += ' ' + serial;

@@ -206,6 +206,7 @@ outcome<void> ceph_admin::check_all_data_available() { return check_all_active()
 outcome<void> ceph_admin::check_may_stop(const std::string&) { return ask_monitors(""); }
 outcome<void> ceph_admin::check_in_quorum(const std::string&) { return ask_monitors(""); }
 outcome<void> ceph_admin::set_noout(const std::string&, bool) { return ask_monitors("osd set"); }
+outcome<bool> ceph_admin::has_noout() { return false; }
 outcome<void> ceph_admin::remove_control(const std::string& name) { return ask_monitors("mon rm " + name); }
 outcome<void> ceph_admin::remove_host(const std::string& name) { return ask_monitors("osd crush rm " + name); }
 outcome<void> ceph_admin::place_host(const std::string&, const std::string&) { return ask_monitors("osd crush move"); }
