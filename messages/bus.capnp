@@ -260,6 +260,7 @@ interface Cluster extends(Handle(Cluster)) {
   restore    @12 (backup :Data, dryRun :Bool) -> (operation :Operation);
   planRebalance @13 Plc.RebalancePost -> Plc.RebalancePlan $reads;
   rebalance  @14 Plc.RebalancePost -> (operation :Operation);
+  whatIf     @15 Cld.LossQuery -> Cld.LossForecast $reads;
 }
 interface Member extends(Handle(Member)) {
   view     @0 () -> MemberView $reads;

@@ -118,6 +118,26 @@ struct Cloud {
 
 # ---- records of the table `cloud` (actors/cloud/cloud_records.hpp)
 
+struct LossQuery { members @0 :List(Text); failureDomain @1 :Text; }
+struct LossForecast {
+  # What would happen if these cluster members failed now.
+  members        @0 :List(Text);
+  databaseQuorum @1 :Bool;
+  cloudQuorum    @2 :Bool;                # of the cloud's Ceph monitors and OVN databases; true if there are none
+  cephServes     @3 :Bool;                # the cloud's Ceph serves all data; true if there is none
+  instances      @4 :List(Instance);
+  problems       @5 :List(Text);          # a lost quorum, and running instances that should fail over and would not
+  struct Instance {
+    project @0 :Text;
+    name    @1 :Text;
+    member  @2 :Text;
+    running @3 :Bool;
+    outcome @4 :Text;                     # automatic, manual (by troupe cluster failover), or down
+    target  @5 :Text;
+    reason  @6 :Text;                     # unless it is automatic
+  }
+}
+
 struct CloudSpec {
   enum State { creating @0; ready @1; stopped @2; undoing @3; }
   state        @0 :State;

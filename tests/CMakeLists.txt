@@ -86,6 +86,7 @@ if(NOT TROUPE_SANITIZE)
   troupe_test(simulation 1800 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/sim/run.py --program $<TARGET_FILE:simulation> --jobs 2)
   troupe_test(simulation_documents 600 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/sim/run.py --program $<TARGET_FILE:simulation> --documents 1-40)
   troupe_test(simulation_backups 600 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/sim/run.py --program $<TARGET_FILE:simulation> --backups 1)
+  troupe_test(simulation_losses 600 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/sim/run.py --program $<TARGET_FILE:simulation> --losses 1-12)
   set_tests_properties(simulation PROPERTIES COST 300)
 endif()
 

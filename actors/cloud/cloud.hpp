@@ -9,6 +9,7 @@ struct Cloud;
 struct CloudInventory;
 struct CloudPlan;
 struct CloudPost;
+struct LossForecast;
 } // namespace schema
 namespace cloud {
 struct cloud_host;
@@ -21,6 +22,12 @@ struct view_cloud {
 struct view_inventory {
   using reply_type = message<schema::CloudInventory>;
   std::vector<std::string> disks;
+};
+/// For any cluster: what would happen if these members, and those of the failure domain, failed.
+struct view_loss {
+  using reply_type = message<schema::LossForecast>;
+  std::vector<std::string> members;
+  std::string domain;
 };
 struct plan_cloud_change {
   using reply_type = message<schema::CloudPlan>;

@@ -5,6 +5,7 @@
 #include "actors/cloud/coordinator.hpp"
 #include "actors/cloud/inventory.hpp"
 #include "actors/cloud/job_launch.hpp"
+#include "actors/cloud/loss_forecast.hpp"
 #include "actors/cloud/member_share.hpp"
 #include "actors/cluster/follower.hpp"
 #include "actors/messaging/cluster_view.hpp"
@@ -139,6 +140,13 @@ caf::behavior cloud_actor(caf::event_based_actor* self, cloud_host& host) {
         return answer_from_thread<view_inventory::reply_type>(me, [request](cloud_host& on) {
           return own_inventory(on.with, request.disks).and_then([](auto&& has) {
             return message_from<schema::CloudInventory>(json_of(has));
+          });
+        });
+      },
+      [me](const view_loss& asked) {
+        return answer_from_thread<view_loss::reply_type>(me, [asked](cloud_host& on) {
+          return forecast_loss(on, asked.members, asked.domain).and_then([](const auto& found) {
+            return message_from<schema::LossForecast>(found);
           });
         });
       },

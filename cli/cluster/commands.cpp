@@ -70,6 +70,11 @@ constexpr argument group_key_arguments[] = {arg::group, {"KEY", required_positio
 constexpr argument group_set_arguments[] = {
     arg::group, {"SETTINGS", words, "KEY=VALUE; KEY= removes the key"}, arg::property};
 constexpr argument group_rename_arguments[] = {arg::group, arg::new_name};
+constexpr argument what_if_arguments[] = {
+    {"MEMBER", words, "members that fail; the first may be REMOTE:NAME or REMOTE:"},
+    {"--failure-domain", text, "all members of this failure domain fail"},
+    list_format,
+    list_columns};
 constexpr argument rebalance_arguments[] = {
     arg::remote,
     {"--run", flag, "make the moves, instead of only showing them"},
@@ -139,6 +144,8 @@ constexpr command table[] = {
      "The file contains the cluster's private key.\nIt does not contain the data of instances, volumes and images.\n"},
     {"cluster health", "Show the quorum, each member's lag and clock, and all problems", list_arguments,
      run_cluster_health, "The exit code is 1 if there is a problem.\n"},
+    {"cluster what-if", "Show what would happen if members failed", what_if_arguments, run_cluster_what_if,
+     "The exit code is 1 if a quorum would be lost, or a running instance could not fail over.\n"},
     {"cluster rebalance", "Show or make the moves that even out the members' loads", rebalance_arguments,
      run_cluster_rebalance,
      "    troupe cluster rebalance --batch 10\n"

@@ -40,6 +40,7 @@ outcome<void> remove_roles(const resource& member, const invocation& call);
 
 outcome<void> run_cluster_form(const invocation& call);
 outcome<void> run_cluster_health(const invocation& call);
+outcome<void> run_cluster_what_if(const invocation& call);
 outcome<void> run_cluster_rebalance(const invocation& call);
 outcome<void> run_cluster_recover(const invocation& call);
 outcome<void> run_placement_explain(const invocation& call);

@@ -32,4 +32,9 @@ kj::Promise<void> change_cloud_(const call_ptr& c) {
       .then([c](operation_record&& begun) { reply_operation(c, begun, std::nullopt); });
 }
 
+kj::Promise<void> forecast_cluster_loss(const call_ptr& c) {
+  auto query = c->params<schema::LossQuery>();
+  return reply_from_cloud(c, view_loss{to_vector(query.getMembers()), text(query.getFailureDomain())});
+}
+
 } // namespace troupe::on_bus

@@ -128,6 +128,7 @@ constexpr row rows[] = {
     {"Cluster.enter", "PUT /1.0/cluster", enter_cluster_},
     {"Cluster.updateCertificate", "PUT /1.0/cluster/certificate", update_cluster_certificate},
     {"Cluster.health", "GET /1.0/cluster/health", view_cluster_health},
+    {"Cluster.whatIf", "GET /1.0/cluster/what-if", forecast_cluster_loss},
     {"Cluster.planRebalance", "GET /1.0/cluster/rebalance", plan_cluster_rebalancing},
     {"Cluster.rebalance", "POST /1.0/cluster/rebalance", rebalance_cluster},
     {"Cluster.setAddresses", "POST /1.0/cluster/addresses", set_member_addresses},

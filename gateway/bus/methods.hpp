@@ -92,6 +92,7 @@ kj::Promise<void> measure_project(const call_ptr& c);
 kj::Promise<void> view_cloud_(const call_ptr& c);
 kj::Promise<void> view_cloud_inventory(const call_ptr& c);
 kj::Promise<void> plan_cloud(const call_ptr& c);
+kj::Promise<void> forecast_cluster_loss(const call_ptr& c);
 kj::Promise<void> change_cloud_(const call_ptr& c);
 // cluster.cpp
 kj::Promise<void> on_target(const call_ptr& c);

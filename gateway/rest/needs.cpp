@@ -38,6 +38,7 @@ constexpr need need_rows[] = {
     {"/1.0/cluster/placement", "project", "", "can_create_instances", "", ""},
     {"/1.0/cluster/rebalance", "server", "admin", "admin", "", ""}, // it names and moves the instances of all projects
     {"/1.0/cluster/health", "server", "can_view_resources", "", "", ""},
+    {"/1.0/cluster/what-if", "server", "admin", "", "", ""},
     {"/1.0/cluster/backup", "server", "admin", "", "", ""}, // it has the cluster's private key
     {"/1.0/cluster/members/{name}/failover", "server", "", "can_edit", "", ""},
     {"/1.0/cluster/members/{name}/state", "server", "can_view_resources", "can_edit", "", ""},

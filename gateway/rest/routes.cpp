@@ -233,6 +233,7 @@ constexpr route own_routes[] = {
     {"GET", "/1.0/cluster/rebalance", access::admin, get_rebalance},
     {"POST", "/1.0/cluster/rebalance", access::admin, post_rebalance},
     {"GET", "/1.0/cluster/health", access::admin, get_cluster_health},
+    {"GET", "/1.0/cluster/what-if", access::admin, get_what_if},
     {"POST", "/1.0/cluster/addresses", access::admin, post_cluster_addresses, false, starts::other},
     {"GET", "/1.0/cluster/backup", access::admin, get_cluster_backup},
     {"POST", "/1.0/cluster/restore", access::admin, post_cluster_restore, true, starts::other},

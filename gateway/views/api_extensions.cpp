@@ -424,6 +424,7 @@ constexpr std::string_view extension_names[] = {
     "troupe_ids",              // ours: see docs/reference/ids.md
     "troupe_trash",            // ours: see docs/how-to/trash.md
     "troupe_backup_proof",     // ours: see docs/how-to/backup-jobs.md
+    "troupe_what_if",          // ours: see docs/how-to/high-availability.md
     "troupe_documents",        // ours: see docs/how-to/apply.md
     "troupe_overview",         // ours: see docs/reference/metrics.md
     "troupe_usage_history",    // ours: see docs/reference/metrics.md

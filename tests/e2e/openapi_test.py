@@ -159,6 +159,7 @@ class ClusterResponses(DaemonTest):
         self.check("POST", "/1.0/cluster/members/first", {"server_name": "only"})
         self.check("POST", "/1.0/cluster/placement", {"name": "new"})
         self.check("GET", "/1.0/cluster/health")
+        self.check("GET", "/1.0/cluster/what-if?failure-domain=default")
         self.check("GET", "/1.0/cluster/rebalance")
         self.check("POST", "/1.0/cluster/rebalance", {"batch": 2})
         self.read_all("/1.0/cluster", "/1.0/cluster/members/only", "/1.0/cluster/groups/two")

@@ -69,9 +69,10 @@ inline std::vector<capnp::StructSchema> named_structs() {
       s::StoredFile, s::ReplicaReport, s::PoolSpec, s::PoolsPost, s::PoolPut, s::VolumeSpec, s::VolumesPost,
       s::VolumePut, s::VolumePost, s::PoolResources, s::VolumeState, s::VolumeSnapshotSpec, s::VolumeSnapshotsPost,
       s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning, s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan,
-      s::CloudInventory, s::ApplyPost, s::RevertPost, s::ChangePlan, s::Overview, s::BackupStatus, s::UsageHistory,
-      s::IdentitiesBearerPost, s::IdentityBearerTokenPost, s::IdentityBearerToken, s::Document, s::DocumentReleasePost,
-      s::ResourceId, s::TrashEntry, s::TrashRestorePost, s::HistoryErasePost, s::HistoryErasure>();
+      s::CloudInventory, s::LossForecast, s::ApplyPost, s::RevertPost, s::ChangePlan, s::Overview, s::BackupStatus,
+      s::UsageHistory, s::IdentitiesBearerPost, s::IdentityBearerTokenPost, s::IdentityBearerToken, s::Document,
+      s::DocumentReleasePost, s::ResourceId, s::TrashEntry, s::TrashRestorePost, s::HistoryErasePost,
+      s::HistoryErasure>();
 }
 
 /// An object that a handler composes. `parts`: the structs whose fields it has, and further fields as NAME:TYPE.

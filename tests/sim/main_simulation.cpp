@@ -5,6 +5,7 @@
 #include "tests/sim/document_rounds.hpp"
 #include "tests/sim/faults.hpp"
 #include "tests/sim/invariants.hpp"
+#include "tests/sim/loss_round.hpp"
 #include "tests/sim/scripted_cases.hpp"
 #include "tests/sim/setup.hpp"
 
@@ -18,7 +19,7 @@
 #include <sys/random.h>
 #include <sys/stat.h>
 
-// simulation SEED [--documents | --backups] [--trace]: runs one seed. See docs/internals/simulation.md.
+// simulation SEED [--documents | --backups | --losses] [--trace]: runs one seed. See docs/internals/simulation.md.
 
 using namespace troupe;
 using namespace troupe::sim;
@@ -101,8 +102,8 @@ int main(int argc, char** argv) {
   auto seed = parse_number<uint64_t>(argc > 1 ? argv[1] : "");
   std::set<std::string_view> options{argv + std::min(argc, 2), argv + argc};
   bool traces = options.erase("--trace") > 0, has_documents = options.erase("--documents") > 0,
-       has_backups = options.erase("--backups") > 0;
-  require(seed && options.empty(), "Usage: simulation SEED [--documents | --backups] [--trace]");
+       has_backups = options.erase("--backups") > 0, has_loss = options.erase("--losses") > 0;
+  require(seed && options.empty(), "Usage: simulation SEED [--documents | --backups | --losses] [--trace]");
   isolate();
   log().sinks() = {std::make_shared<log_to_trace>()};
   log().set_level(spdlog::level::info);
@@ -111,6 +112,7 @@ int main(int argc, char** argv) {
   run_world([&] {
     if (has_documents) return print_success(run_document_rounds(*seed % 10 == 9));
     if (has_backups) return print_success(run_backup_year());
+    if (has_loss) return print_success(run_loss_round());
     *seed == 0 ? follow_script() : simulate(*seed);
   });
   _exit(0);

@@ -36,4 +36,9 @@ void post_cloud(const rest_request& from) {
       change_cloud{{*body, from.head}});
 }
 
+void get_what_if(const rest_request& from) {
+  reply_from_cloud(
+      from, view_loss{words_of(from.http->parameter("members")), std::string{from.http->parameter("failure-domain")}});
+}
+
 } // namespace troupe

@@ -17,6 +17,7 @@ std::string named_target(const rest_request& from);
 void get_cloud(const rest_request&);
 void post_cloud(const rest_request&);
 void get_cloud_inventory(const rest_request&);
+void get_what_if(const rest_request&);
 void post_cloud_plan(const rest_request&);
 // cluster.cpp
 void get_cluster(const rest_request&);
