@@ -186,6 +186,7 @@ foreach(name ceph ceph_cluster ceph_faults cephfs cephfs_cluster)
 endforeach()
 suite(cloud_disks_long long ALONE LIMIT 5400 COVERS ${cloud} SCRIPT cloud_disks CASES Damage Members)
 suite(cloud_faults long ALONE LIMIT 5400 COVERS ${cloud})
+suite(cloud_health long ALONE LIMIT 3600 COVERS ${cloud})
 suite(cloud_ui long ALONE COVERS ${cloud} ${ui})
 suite(cloud_upkeep long ALONE LIMIT 5400 COVERS ${cloud})
 

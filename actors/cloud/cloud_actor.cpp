@@ -3,6 +3,7 @@
 #include "actors/cloud/cloud_records.hpp"
 #include "actors/cloud/cloud_view.hpp"
 #include "actors/cloud/coordinator.hpp"
+#include "actors/cloud/health_checks.hpp"
 #include "actors/cloud/inventory.hpp"
 #include "actors/cloud/job_launch.hpp"
 #include "actors/cloud/loss_forecast.hpp"
@@ -38,6 +39,7 @@ struct cloud_data {
   std::shared_ptr<repair_loop> share = {}, coordinator = {}, installer = {};
   std::shared_ptr<job_set> jobs = {};
   bool is_used = false, is_beginning = false;
+  std::optional<health_checks> health = {};
 };
 using cloud_ptr = std::shared_ptr<cloud_data>;
 
@@ -73,6 +75,23 @@ std::shared_ptr<repair_loop> make_loop(const cloud_ptr& me, std::shared_ptr<repa
   return std::make_shared<repair_loop>(me->host.with, me->self, repair_loop::subject{warning, "", "/1.0/cloud"}, run);
 }
 
+// Neither Ceph nor OVN calls a client when it is unwell. The round after the cloud's deletion resolves the warnings.
+void schedule_health_checks(const cloud_ptr& me) {
+  auto round = [me](job_context& job) {
+    bool is_last = !job.records().get(table::cloud, spec_key);
+    auto done = without_exceptions([&] {
+      return job.blocking([&]() -> outcome<void> {
+        me->health->run(me->host);
+        return {};
+      });
+    });
+    if (!done) log().warn("The cloud's health is unknown: {}", done.error().message);
+    is_last ? me->health.reset() : schedule_health_checks(me);
+  };
+  if (!me->health) me->health.emplace();
+  send_later(me->self, health_checks::period, resume{[me, round] { me->jobs->spawn(internal_header(), round); }});
+}
+
 /// False on a server that has never had anything of a cloud, where no thread is started.
 bool has_cloud(const cloud_ptr& me) {
   return me->is_used = me->is_used || me->host.with.db.read().get(table::cloud, spec_key).has_value();
@@ -81,6 +100,7 @@ bool has_cloud(const cloud_ptr& me) {
 void follow_standing(const cloud_ptr& me) {
   me->jobs->notify();
   if (!has_cloud(me)) return;
+  if (!me->health) schedule_health_checks(me);
   for (auto& loop : {me->share, me->coordinator, me->installer}) loop->request_soon();
 }
 
@@ -88,6 +108,7 @@ void follow_cloud_records(const cloud_ptr& me, const std::set<record_key>& chang
   me->jobs->notify();
   auto is_cloud = [](auto& one) { return one.first == table::cloud && one.second != job_key; };
   if (std::ranges::none_of(changed, is_cloud) || !has_cloud(me)) return;
+  if (!me->health) schedule_health_checks(me);
   me->coordinator->request_soon();
   if (std::ranges::none_of(changed, [&](auto& one) { return is_cloud(one) && !one.second.starts_with(status_prefix); }))
     return;

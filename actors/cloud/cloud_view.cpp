@@ -2,6 +2,7 @@
 
 #include "actors/cloud/cloud_records.hpp"
 #include "actors/cloud/control_plan.hpp"
+#include "actors/cloud/health_checks.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
 
@@ -83,7 +84,8 @@ json view_from_records(const snapshot& records, const cloud_spec& spec, names& p
       problems.push_back("The addition of " + planned.server + " is not complete");
   for (auto& [key, record, member] : all_warnings(records))
     record.read([&](schema::Warning::Reader warning) {
-      if (view(warning.getType()) == change_stuck.type && warning.getStatus() != schema::Warning::Status::RESOLVED)
+      if (auto type = view(warning.getType()); (type == change_stuck.type || type == ovn_stalled.warning.type) &&
+                                               warning.getStatus() != schema::Warning::Status::RESOLVED)
         problems.push_back(text(warning.getLastMessage()));
     });
   return {{"state", name_of(spec.state)}, {"setup", json_of(spec.setup)}, {"members", members}};
@@ -110,9 +112,9 @@ json view_of_cloud(cloud_host& host) {
   out["operation"] = running_job(host).value_or(job_record{}).operation;
   if (spec->has_ceph && spec->state == cloud_state::ready && !is_witness_here(host.with.db.read())) {
     auto health = host.ceph.health();
-    if (!health) health = ceph_health{"UNREACHABLE", {health.error().message}};
+    if (!health) health = ceph_health{"UNREACHABLE", {{"", health.error().message}}};
     out.update({{"ceph_health", health->status}, {"ceph_bytes", health->bytes}, {"ceph_used", health->used}});
-    for (auto& problem : health->problems) problems.push_back("Ceph: " + problem);
+    for (const auto& check : health->checks) problems.push_back("Ceph: " + check.message);
   }
   out["problems"] = problems;
   return out;

@@ -191,6 +191,11 @@ std::optional<std::chrono::nanoseconds> time_until_lost(const snapshot& records)
   return out;
 }
 
+bool is_coordinator(const snapshot& records) {
+  auto spec = find_spec(records);
+  return spec && coordinating_member(records, *spec, all_assignments(records)) == own_member(records);
+}
+
 outcome<void> coordinate(cloud_host& host) {
   std::lock_guard lock{host.coordinator_mutex};
   auto now = host.with.cluster->now();

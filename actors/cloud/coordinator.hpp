@@ -13,6 +13,8 @@ ceph_layout wanted_layout(const snapshot& records, const cloud_spec& spec, const
 /// When the next offline control member counts as lost; nullopt if none is about to.
 std::optional<std::chrono::nanoseconds> time_until_lost(const snapshot& records);
 
+/// Whether it is this member's turn to `coordinate`.
+bool is_coordinator(const snapshot& records);
 /// The work that one member does for the whole cloud: it moves the control role, removes from Ceph and OVN what has
 /// left, and adapts Ceph's layout. Does nothing on the other members. fault::unavailable: a change is under way.
 /// Blocks.

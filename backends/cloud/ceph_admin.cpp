@@ -54,8 +54,10 @@ outcome<ceph_health> ceph_admin::health() {
                   status.value("/pgmap/bytes_total"_json_pointer, uint64_t{0}),
                   status.value("/pgmap/bytes_used"_json_pointer, uint64_t{0})};
   if (out.status.empty()) return fail(fault::backend_failed, "Ceph has returned no health");
-  for (auto& check : status.value("/health/checks"_json_pointer, json::object()))
-    if (!check.value("muted", false)) out.problems.push_back(check.value("/summary/message"_json_pointer, ""));
+  for (const auto& [code, check] : status.value("/health/checks"_json_pointer, json::object_t{}))
+    if (!check.value("muted", false))
+      out.checks.push_back(
+          {code, check.value("/summary/message"_json_pointer, ""), check.value("severity", "") != "HEALTH_WARN"});
   return out;
 }
 

@@ -6,9 +6,13 @@
 
 namespace troupe::cloud {
 
+struct ceph_check {
+  std::string code, message; // such as PG_DAMAGED
+  bool is_error = false;
+};
 struct ceph_health {
-  std::string status; // HEALTH_OK, HEALTH_WARN or HEALTH_ERR
-  names problems;
+  std::string status;             // HEALTH_OK, HEALTH_WARN or HEALTH_ERR
+  std::vector<ceph_check> checks; // without the muted ones
   uint64_t bytes = 0, used = 0;
 };
 

@@ -70,6 +70,17 @@ outcome<std::string> ask_server(const ovn_database& database, const std::string&
   return as_unavailable(run_program(command));
 }
 
+outcome<std::string> run_database_tool(const ovn_database& database, names words) {
+  words.insert(words.begin(), {"ovn-" + std::string{database.word} + "ctl", tool_timeout, "--no-leader-only",
+                               "--db=unix:" + runtime_file(database.word, ".sock")});
+  return as_unavailable(run_program(words));
+}
+
+outcome<int64_t> change_number(std::string_view printed) {
+  if (auto number = parse_number<int64_t>(printed)) return *number;
+  return fail(fault::backend_failed, "OVN has returned no number of a change: " + std::string{printed});
+}
+
 bool has_text(const std::string& text, const std::string& part) { return text.find(part) != text.npos; }
 
 } // namespace
@@ -127,10 +138,21 @@ outcome<void> remove_from_databases(const assignment& member) {
 }
 
 outcome<void> delete_chassis(const std::string& name) {
-  return as_unavailable(run_program({"ovn-sbctl", tool_timeout, "--no-leader-only",
-                                     "--db=unix:" + runtime_file(southbound_database.word, ".sock"), "--if-exists",
-                                     "chassis-del", name}))
-      .map([](auto&&) {});
+  return run_database_tool(southbound_database, {"--if-exists", "chassis-del", name}).map([](auto&&) {});
+}
+
+outcome<int64_t> probe_northd() {
+  TRY(run_database_tool(northbound_database, {"--wait=sb", "sync"}));
+  return change_number(TRY(run_database_tool(southbound_database, {"get", "SB_Global", ".", "nb_cfg"})));
+}
+
+outcome<std::map<std::string, int64_t>> progress_of_chassis() {
+  auto rows = TRY(run_database_tool(southbound_database,
+                                    {"--bare", "--format=csv", "--columns=nb_cfg,name", "list", "Chassis_Private"}));
+  std::map<std::string, int64_t> out;
+  for (auto row : split_nonempty(rows, '\n'))
+    out[std::string{row.substr(row.find(',') + 1)}] = TRY(change_number(row.substr(0, row.find(','))));
+  return out;
 }
 
 outcome<void> convert_databases(const share& of) {

@@ -34,6 +34,10 @@ outcome<void> check_databases_joined();
 /// Removes that member's servers from the clusters, and succeeds once they are out.
 outcome<void> remove_from_databases(const assignment& member);
 outcome<void> delete_chassis(const std::string& name);
+/// Sends a change through both databases and ovn-northd. Returns its number, nb_cfg.
+outcome<int64_t> probe_northd();
+/// The last such change that each chassis has applied, by its name.
+outcome<std::map<std::string, int64_t>> progress_of_chassis();
 /// Converts the databases to the installed schemas.
 outcome<void> convert_databases(const share& of);
 

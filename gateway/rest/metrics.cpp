@@ -1,3 +1,4 @@
+#include "actors/cloud/health_checks.hpp"
 #include "actors/cluster/health.hpp"
 #include "actors/instances/instances.hpp"
 #include "actors/jobs/backup_status.hpp"
@@ -213,6 +214,9 @@ private:
     measure_actors();
     measure_jobs(with_.db.read());
     measure_protection(with_.db.read());
+    for (const auto* kind : cloud::health_check_kinds)
+      for (const auto& url : open_warnings(with_.db.read(), kind->warning))
+        out_.add(metric::cloud_check_failed, 1, {{"kind", kind->label}, {"check", url.substr(url.rfind('/') + 1)}});
     if (is_clustered(with_.db.read()))
       cluster_health(with_.db.read(), *with_.cluster).read([&](auto health) { measure_cluster(health); });
     for (auto& [name, lag] : lags_)

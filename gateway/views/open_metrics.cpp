@@ -80,6 +80,7 @@ constexpr family families[] = {
      "The member's clock minus the leader's; on the leader only"},
     {metric::cluster_certificate_expiry, "troupe_cluster_certificate_expiry_timestamp_seconds", gauge,
      "When the cluster certificate expires"},
+    {metric::cloud_check_failed, "troupe_cloud_check_failed", gauge, "A health check of the cloud that fails"},
     {metric::job_last_success, "troupe_job_last_success_timestamp_seconds", gauge,
      "Start of a job's last successful run or verification; 0 if there was none"},
     {metric::job_failed, "troupe_job_failed", gauge, "Whether a job's last run or verification failed"},

@@ -67,6 +67,7 @@ enum class metric : uint8_t {
   cluster_member_lag,
   cluster_member_clock_skew,
   cluster_certificate_expiry,
+  cloud_check_failed,
   job_last_success,
   job_failed,
   protected_at,

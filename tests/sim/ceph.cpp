@@ -214,7 +214,9 @@ outcome<void> ceph_admin::set_layout(const std::string&, uint32_t, uint32_t) { r
 outcome<void> ceph_admin::finish_upgrade() { return ask_monitors("osd require-osd-release"); }
 outcome<names> ceph_admin::pools() { return names{}; }
 outcome<names> ceph_admin::rbd_images(const std::string&) { return names{}; }
-outcome<ceph_health> ceph_admin::health() { return fail(fault::unsupported, "There is no model of Ceph's health"); }
+outcome<ceph_health> ceph_admin::health() {
+  return ask_monitors("").map([] { return ceph_health{"HEALTH_OK", {}}; });
+}
 
 outcome<std::string> ceph_admin::keyring_of(const std::string& user, const names&) {
   return ask_monitors("auth get-or-create").map([&] { return user; });

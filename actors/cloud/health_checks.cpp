@@ -1,0 +1,70 @@
+#include "actors/cloud/health_checks.hpp"
+
+#include "actors/cloud/cloud_records.hpp"
+#include "actors/cloud/coordinator.hpp"
+#include "actors/cloud/loss_forecast.hpp"
+#include "backends/cloud/ovn_central.hpp"
+#include "runtime/base/text.hpp"
+
+#include <nlohmann/json.hpp>
+
+namespace troupe::cloud {
+namespace {
+
+// Fewer than three members never had a quorum to spare.
+config_map problems_of_own_loss(cloud_host& host) {
+  constexpr size_t named_max = 3;
+  if (all_assignments(host.with.db.read()).size() < control_members_wanted) return {};
+  auto name = own_name(host.with.db.read(), {});
+  auto forecast = forecast_loss(host, {name}, "");
+  auto problems = forecast ? forecast->at("problems").get<names>() : names{forecast.error().message};
+  if (problems.empty()) return {};
+  problems.resize(std::min(problems.size(), named_max));
+  return {{member_url(name), joined(problems, "; ") + "; see troupe cluster what-if " + name}};
+}
+
+std::vector<ceph_check> failing_ceph_checks(cloud_host& host) {
+  auto health = host.ceph.health();
+  return health ? health->checks : std::vector<ceph_check>{{"UNREACHABLE", health.error().message, true}};
+}
+
+} // namespace
+
+config_map health_checks::probe_ovn(const cloud_host& host) {
+  auto probe = probe_northd();
+  auto chassis = probe.and_then([](int64_t) { return progress_of_chassis(); });
+  if (!chassis)
+    return {
+        {"/1.0/cloud/ovn/northd", "A change did not pass OVN's databases and ovn-northd: " + chassis.error().message}};
+  auto wanted = std::min(std::exchange(last_probe_, *probe), *probe);
+  config_map out;
+  for (auto records = host.with.db.read(); const auto& member : all_members(records))
+    if (auto name = status_of(records, member.id).chassis; member.online && !name.empty() && (*chassis)[name] < wanted)
+      out[member_url(member.name)] = "ovn-controller on " + member.name + " does not apply changes";
+  return out;
+}
+
+void health_checks::run(cloud_host& host) {
+  auto spec = find_spec(host.with.db.read()).value_or(cloud_spec{});
+  std::map<const health_check_kind*, config_map> found;
+  if (spec.state == cloud_state::ready && !is_witness_here(host.with.db.read())) {
+    bool coordinates = is_coordinator(host.with.db.read());
+    for (const auto& one : coordinates&& spec.has_ceph ? failing_ceph_checks(host) : std::vector<ceph_check>{})
+      found[one.is_error ? &ceph_error : &ceph_warning]["/1.0/cloud/ceph/" + one.code] = one.code + ": " + one.message;
+    if (coordinates && spec.has_ovn() && !host.is_stopping) found[&ovn_stalled] = probe_ovn(host);
+    if (!host.is_stopping) found[&no_redundancy] = problems_of_own_loss(host);
+  }
+  if (host.is_stopping) return;
+  auto before = std::exchange(raised_, {});
+  for (const auto* kind : health_check_kinds) {
+    auto open = open_warnings(host.with.db.read(), kind->warning);
+    for (const auto& [url, message] : found[kind]) {
+      raised_[{kind, url}] = message;
+      if (std::erase(open, url) == 0 || before[{kind, url}] != message)
+        raise_warning(host.with, kind->warning, "", url, message);
+    }
+    for (const auto& url : open) resolve_warning(host.with, kind->warning, "", url);
+  }
+}
+
+} // namespace troupe::cloud
