@@ -44,9 +44,9 @@ std::set<int64_t> promised_backups(const host& of) {
 /// All servers have the same host name, job name and instance names. The third only tries recoveries.
 class backup_year {
 public:
-  std::string run() {
+  std::string run(int days) {
     for (uint32_t id = 1; id <= 3; ++id) set_up(*hosts().emplace_back(new host{id}));
-    for (int day = 0; day < 365; ++day) {
+    for (int day = 0; day < days; ++day) {
       for (auto* each : hosts()) each->clock_skew += 24h;
       for (auto* each : std::span{hosts()}.first(2)) spend_day(*each, day);
       if (one_in(15)) try_recovery(*hosts().back());
@@ -163,6 +163,6 @@ private:
 
 } // namespace
 
-std::string run_backup_year() { return backup_year{}.run(); }
+std::string run_backup_year(int days) { return backup_year{}.run(days); }
 
 } // namespace troupe::sim

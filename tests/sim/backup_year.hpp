@@ -4,8 +4,8 @@
 
 namespace troupe::sim {
 
-/// A year of daily backups of two servers in one repository. Returns the kinds of requests that have succeeded. Needs a
+/// Daily backups of two servers in one repository. Returns the kinds of requests that have succeeded. Needs a
 /// fiber.
-std::string run_backup_year();
+std::string run_backup_year(int days);
 
 } // namespace troupe::sim

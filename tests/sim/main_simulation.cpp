@@ -111,7 +111,7 @@ int main(int argc, char** argv) {
   seed_openssl();
   run_world([&] {
     if (has_documents) return print_success(run_document_rounds(*seed % 10 == 9));
-    if (has_backups) return print_success(run_backup_year());
+    if (has_backups) return print_success(run_backup_year(*seed == 0 ? 50 : 365));
     if (has_loss) return print_success(run_loss_round());
     *seed == 0 ? follow_script() : simulate(*seed);
   });
