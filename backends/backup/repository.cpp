@@ -97,6 +97,19 @@ std::string unreadable_file_text(const nlohmann::json& report) {
          ". The key backups.exclude can omit it";
 }
 
+// Such as "parts of X not found in the repository index". restic 0.14 prints only the errors of system calls.
+bool may_concern_parent(const nlohmann::json& report) {
+  auto cause = dump_json(report.value("error", nlohmann::json::object()));
+  return cause == "{}" || cause == R"({"Err":null})" || cause.find("the repository") != std::string::npos;
+}
+
+// restic keeps a snapshot that lacks the files that it could not read.
+outcome<void> forget_incomplete(const restic_repository& repository, const std::string& id) {
+  cancel_token never;
+  return id.empty() ? outcome<void>{}
+                    : run_quietly(repository, {.arguments = {"forget", id}, .patience = open_patience}, never);
+}
+
 } // namespace
 
 std::string backup_identity::path() const {
@@ -155,23 +168,28 @@ outcome<std::pair<std::string, uint64_t>> store_backup(const restic_repository& 
     if (!(of.*field).empty()) call.arguments.push_back("--tag=" + std::string{prefix} + percent_encoded(of.*field));
   call.arguments.emplace_back("backup");
   std::pair<std::string, uint64_t> stored;
+  bool has_damaged_parent = false;
   call.take_line = [&](std::string_view line) -> outcome<void> {
     auto told = restic_object(line);
     auto type = told.value("message_type", "");
     auto total = told.value("total_bytes", uint64_t{0});
     if (type == "summary") stored = {told.value("snapshot_id", ""), told.value("data_added", uint64_t{0})};
     if (type == "status" && progress) progress(std::min(told.value("bytes_done", uint64_t{0}), total), total);
+    has_damaged_parent |= type == "error" && may_concern_parent(told);
     if (type == "error") return fail(fault::backend_failed, unreadable_file_text(told));
     if (total <= content.bytes_max) return {};
     return fail(fault::too_large, "The files are larger than " + size_text(content.bytes_max) + " with their holes");
   };
   auto done = run_restic(repository, call, stop);
+  if (has_damaged_parent && forget_incomplete(repository, stored.first)) {
+    if (repository.warn) repository.warn("The previous backup may be damaged, so all files were read again");
+    stored = {};
+    call.arguments.emplace_back("--force");
+    done = run_restic(repository, call, stop);
+  }
   if (done && !stored.first.empty()) return stored;
   if (done) return fail(fault::backend_failed, "restic did not report a snapshot");
-  // restic keeps a snapshot that lacks the files that it could not read.
-  cancel_token never;
-  if (!stored.first.empty() &&
-      !run_quietly(repository, {.arguments = {"forget", stored.first}, .patience = open_patience}, never))
+  if (!forget_incomplete(repository, stored.first))
     done.error().message += "; delete the incomplete backup " + stored.first;
   return tl::unexpected{done.error()};
 }
