@@ -78,6 +78,7 @@ struct StoredBackupPost {                    # what is empty is as in the backup
   withVolumes  @9 :Bool;                     # also the volumes of the same set
   keepIdentity @10 :Bool;                    # it continues the lost original, also under another name
   dryRun       @11 :Bool;
+  configuration @12 :Text;                   # a later backup of the configuration, whose settings the instance gets
 }
 
 struct StoredBackupPut { pinned @0 :Bool; }

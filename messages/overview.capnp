@@ -56,7 +56,7 @@ struct BackupStatus {
   type           @9 :Text;       # container, virtual-machine or custom
   pool           @10 :Text;      # of a custom volume
   id             @11 :Text;
-  state          @12 :Text;      # ok, overdue, pending, unprotected, or exempt for replicas and ephemeral instances
+  state          @12 :Text;      # ok, overdue, pending, damaged, unprotected, or exempt for replicas and ephemeral instances
   replicas       @13 :List(Text);   # SERVER/JOB of each; only for administrators
   lastReplicaAt  @14 :Int64 $Json.time;
   lastTestAt     @15 :Int64 $Json.time;  # the last successful test restore or drill

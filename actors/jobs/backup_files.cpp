@@ -33,17 +33,17 @@ outcome<stored_index> index_of_attached(job_run& run, const stored_index& instan
 }
 
 /// Follows symlinks and attached volumes, as the guest would.
-outcome<found_in_backup> find_in_backup(job_run& run, const stored_index& index, const std::string& typed,
+outcome<found_in_backup> find_in_backup(job_run& run, const stored_index& whole, const std::string& typed,
                                         int links_left) {
   auto colon = typed.find(":/");
   bool has_partition =
-      index.disk_bytes() > 0 && colon != std::string::npos && parse_number<uint32_t>(typed.substr(0, colon));
+      whole.disk_bytes() > 0 && colon != std::string::npos && parse_number<uint32_t>(typed.substr(0, colon));
   auto partition = has_partition ? typed.substr(0, colon + 1) : "",
        path = normal_guest_path(typed.substr(partition.size()));
-  auto devices = index.expanded().devices;
-  if (auto disk = disk_at_path(devices, path); !disk.empty() && !has_partition && links_left > 0)
-    return find_in_backup(run, TRY(index_of_attached(run, index, disk)),
-                          path.substr(normal_guest_path(devices[disk]["path"]).size()), links_left - 1);
+  auto devices = whole.expanded().devices;
+  auto disk = has_partition ? "" : disk_at_path(devices, path), mount_point = normal_guest_path(devices[disk]["path"]);
+  auto index = TRY(disk.empty() ? outcome<stored_index>{whole} : index_of_attached(run, whole, disk));
+  path.erase(0, mount_point.size());
   std::string root = index.type == "server"   ? "/backup"
                      : index.type == "custom" ? "/backup/volume"
                                               : "/backup/container/rootfs";
@@ -53,8 +53,8 @@ outcome<found_in_backup> find_in_backup(job_run& run, const stored_index& index,
   if (at.is_on_disk || (entries ? entries->front().type != "symlink" : entries.error().code != fault::not_found))
     return entries.map([&](const auto& found) { return found_in_backup{at, found}; });
   if (links_left == 0) return fail(fault::invalid, "The path has too many symlinks");
-  auto target = TRY(in_repository(run, follow_link_in_backup, index.id, root, path));
-  auto found = find_in_backup(run, index, target, links_left - 1);
+  auto target = TRY(in_repository(run, follow_link_in_backup, index.id, root, mount_point, path));
+  auto found = find_in_backup(run, whole, target, links_left - 1);
   if (!found && found.error().code == fault::not_found) found.error().message += " (a symlink leads to " + target + ')';
   return found;
 }

@@ -1,11 +1,16 @@
 #include "actors/instances/instance_copy.hpp"
+#include "actors/jobs/backup_status.hpp"
 #include "actors/jobs/backups.hpp"
+#include "actors/jobs/replica_records.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
+#include "actors/records/shared_pools.hpp"
 #include "actors/records/versioned_ids.hpp"
+#include "actors/storage/trash_plans.hpp"
 #include "actors/storage/volume_plans.hpp"
 #include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
+#include "messages/time.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -19,6 +24,7 @@ struct restore_options {
   config_map config;
   device_map devices;
   bool is_expanded, in_place, no_trash, with_volumes, keeps_identity;
+  std::string configuration;
 
   static restore_options of(schema::StoredBackupPost::Reader post) {
     return {post.getName(),           post.getProject(),
@@ -26,7 +32,7 @@ struct restore_options {
             to_map(post.getConfig()), to_map(post.getDevices()),
             post.getExpanded(),       post.getInPlace(),
             post.getNoTrash(),        post.getWithVolumes(),
-            post.getKeepIdentity()};
+            post.getKeepIdentity(),   post.getConfiguration()};
   }
 
   outcome<void> check(const std::string& type) const {
@@ -105,6 +111,23 @@ outcome<restore_target> target_of_restore(const job_run& run, const stored_index
   return out;
 }
 
+// A standby may have newer data of what was deleted here, and a copy of a replica is none.
+void mark_for_replication(config_map& config, const snapshot& records, const restore_target& to) {
+  if (to.is_copy)
+    std::erase_if(config, [](const auto& entry) { return entry.first.starts_with("user.troupe.replica."); });
+  if (!to.is_copy && !to.in_place && has_replica_reports(records)) config[restored_at_key] = to_rfc3339(now_ns());
+}
+
+outcome<void> check_only_user(const snapshot& records, const record_key& volume, const restore_target& instance) {
+  for (const auto& user :
+       instances_with_volume(records, place_of(*load<schema::VolumeSpec>(records, volume.first, volume.second))))
+    if (auto key = user.read([](auto s) { return in_project(view(s.getProject()), view(s.getName())); });
+        key != in_project(instance.head.project, instance.name))
+      return fail(fault::in_use,
+                  item_title(volume) + " is used by the instance " + key + "; restore each volume by itself");
+  return {};
+}
+
 /// Plans all parts of a restore before it runs the first.
 class backup_restorer {
 public:
@@ -115,6 +138,7 @@ public:
     for (const auto& part : parts_)
       if (auto valid = part.run(true); !valid)
         return parts_.size() == 1 ? valid : fail(valid.error().code, part.item.title + ": " + valid.error().message);
+    TRY(check_trash_holds(run_.context.records(), trashed_));
     std::vector<std::string> restored;
     for (const auto& part : parts_) {
       auto done = run_.is_dry ? outcome<void>{} : part.run(false);
@@ -141,12 +165,14 @@ private:
     auto request = TRY(volume_import_of(run_, index, to.head.project));
     auto described = std::make_shared<volume_index>(*request.index);
     auto config = config_in(described->volume);
+    mark_for_replication(config, run_.context.records(), to);
     override_keys(config, wanted.config);
     described->volume = with_config(described->volume, config);
     std::tie(request.index, request.name, request.pool, request.in_place) =
         std::tie(described, to.name, to.pool, to.in_place);
     const auto& place = volumes_[index.word("resource_id")] =
         place_of(run_.context.records(), to.head, to.pool, to.name);
+    if (to.head.to_trash) trashed_.emplace(table::custom_volumes, place.key());
     parts_.push_back({to.item(index, {table::custom_volumes, place.key()}), [this, to, request](bool is_plan) mutable {
                         request.head = to.head_for(is_plan);
                         return send(role::pools, request, is_plan);
@@ -167,7 +193,9 @@ private:
       auto index = TRY(read_stored_index(run_, one.id));
       auto wanted = wanted_;
       wanted.config.clear();
-      wanted.in_place &= original_of_backup(run_.context.records(), index).has_value();
+      auto original = original_of_backup(run_.context.records(), index);
+      wanted.in_place &= original.has_value();
+      if (wanted.in_place) TRY(check_only_user(run_.context.records(), *original, to));
       wanted.name = to.is_copy && !wanted_.name.empty() ? to.name + '-' + one.of.name : "";
       wanted.project = to.head.project == instance.project ? "" : to.head.project;
       TRY(add_volume(index, wanted));
@@ -197,7 +225,7 @@ private:
   }
 
   outcome<void> settle_devices(const stored_index& index, const restore_target& to,
-                               const std::vector<std::string>& profiles, device_map& devices) {
+                               const std::vector<std::string>& profiles, config_map ids, device_map& devices) {
     auto records = run_.context.records();
     auto effective = expand(records, to.head.project, profiles, {}, devices).devices;
     for (const auto& [name, device] : index.expanded().devices)
@@ -208,7 +236,6 @@ private:
       else if (!effective.contains(name))
         return fail(fault::invalid, "The backup has no device \"" + name + "\" to override");
     std::vector<std::string> read_only;
-    auto ids = index.volume_ids();
     for (const auto& [name, before] : effective) {
       auto device = before, change = wanted_.devices.contains(name) ? wanted_.devices[name] : config_map{};
       if (get(device, "type") == "disk" && !change.contains("source") && !attach(records, device, ids[name], to) &&
@@ -225,6 +252,23 @@ private:
     return {};
   }
 
+  // The volatile keys describe the stored data, and so stay.
+  outcome<void> take_later_settings(instance_draft& draft, config_map& volume_ids) {
+    auto later = TRY(instance_in_configuration(run_, wanted_.configuration, in_project(draft.project, draft.name)));
+    if (!later) return {};
+    auto [profiles, devices] = later->read([](auto s) {
+      return std::pair{to_vector(s.getProfiles()), to_map(s.getDevices())};
+    });
+    for (const auto& [name, device] : devices)
+      if (draft.devices[name] != device) volume_ids.erase(name);
+    std::erase_if(draft.config, [](const auto& entry) { return !entry.first.starts_with("volatile."); });
+    for (const auto& entry : config_in(*later))
+      if (!entry.first.starts_with("volatile.") || entry.first.ends_with(".hwaddr")) draft.config.insert(entry);
+    draft.profiles = profiles;
+    draft.devices = devices;
+    return {};
+  }
+
   outcome<void> add_instance(const stored_index& index) {
     auto to = TRY(target_of_restore(run_, index, wanted_));
     if (wanted_.with_volumes) TRY(add_volumes_of(index, to));
@@ -234,6 +278,8 @@ private:
                             s.getType(),           to_vector(s.getProfiles()),
                             to_map(s.getConfig()), to_map(s.getDevices())};
     });
+    auto volume_ids = index.volume_ids();
+    if (!wanted_.configuration.empty()) TRY(take_later_settings(draft, volume_ids));
     if (wanted_.is_expanded) {
       draft.profiles.clear();
       draft.config.merge(index.expanded().config);
@@ -241,8 +287,10 @@ private:
     }
     draft.profiles = wanted_.profiles.value_or(draft.profiles);
     if (to.is_copy) draft.config.erase("volatile.uuid");
+    mark_for_replication(draft.config, run_.context.records(), to);
     override_keys(draft.config, wanted_.config);
-    TRY(settle_devices(index, to, draft.profiles, draft.devices));
+    TRY(settle_devices(index, to, draft.profiles, volume_ids, draft.devices));
+    if (to.head.to_trash) trashed_.emplace(table::instances, in_project(to.head.project, to.name));
     request.name = to.name;
     request.pool = to.pool;
     if (!to.is_copy)
@@ -286,7 +334,7 @@ private:
     auto present = own_instance(records, in_project(draft.project, draft.name));
     if (!present) return fail(fault::not_found, "Instance not found");
     for (const auto& [key, value] : config_in(*present))
-      if (matches_key("security.protection. volatile.", key)) draft.config[key] = value;
+      if (matches_key("security.protection. volatile.", key) || key == restored_at_key) draft.config[key] = value;
     return present->read([&](schema::InstanceSpec::Reader is) {
       auto devices = with_root_in(expand(records, draft.project, draft.profiles, {}, draft.devices).devices,
                                   draft.devices, is.getPool());
@@ -304,6 +352,7 @@ private:
   job_run& run_;
   restore_options wanted_;
   std::vector<restore_part> parts_;
+  std::set<record_key> trashed_;
   std::map<std::string, volume_place> volumes_; // those that are restored, by the IDs of their originals
 };
 

@@ -14,17 +14,35 @@ struct selected_item {
 };
 using selected_group = std::vector<selected_item>;
 
-/// Each instance with the volumes that only it has, and each other volume by itself.
-std::vector<selected_group> groups_of_selection(const snapshot& records, const backup_selection& selected) {
+/// The instance with which a volume is stored: its only user, or else the first one whose hooks may write to it.
+std::string instance_of_volume(job_run& run, const snapshot& records, const backup_selection& selected,
+                               const record_key& volume) {
+  if (content_of(*own_volume(records, volume.second)) == "iso") return "";
+  auto users = selected.users.at(volume.second);
+  if (users.size() > 1)
+    std::erase_if(users, [&](const auto& key) {
+      return !selected.everywhere.contains({table::instances, key}) ||
+             !load<schema::InstanceSpec>(records, table::instances, key)->read([&](auto s) {
+               return expand(records, s).config.contains("backups.hook.before");
+             });
+    });
+  if (users.size() > 1)
+    run.report({item_title(volume), "warning", "",
+                "It is shared, and is stored within the hooks of " + *users.begin() + " only"});
+  return users.empty() ? "" : *users.begin();
+}
+
+/// Each instance with its volumes, and each other volume by itself.
+std::vector<selected_group> groups_of_selection(job_run& run, const snapshot& records,
+                                                const backup_selection& selected) {
   std::vector<selected_group> out;
   std::map<std::string, size_t> places; // of the instances
   for (const auto& key : selected.all()) {
     auto place = out.size();
     if (key.first == table::instances)
       places[key.second] = place;
-    else if (const auto& users = selected.users.at(key.second); users.size() == 1 && places.contains(*users.begin()) &&
-                                                                content_of(*own_volume(records, key.second)) != "iso")
-      place = places[*users.begin()];
+    else if (auto with = places.find(instance_of_volume(run, records, selected, key)); with != places.end())
+      place = with->second;
     out.resize(std::max(out.size(), place + 1));
     out[place].push_back({key, backup_subject(records, key)});
   }
@@ -129,7 +147,7 @@ outcome<void> run_backups(job_run& run) {
   backup_pass pass{run};
   std::vector<job_task> tasks;
   for (auto records = job.records();
-       const auto& group : groups_of_selection(records, selected = select_for_backup(records, run.job)))
+       const auto& group : groups_of_selection(run, records, selected = select_for_backup(records, run.job)))
     tasks.push_back({[&pass, group] { pass.store(group); }});
   bool with_configuration = stores_configuration(run);
   job.metadata["stored"] = "0";

@@ -17,8 +17,8 @@ namespace {
 constexpr const char* replica_report_prefix = "replica report/";
 
 /// From the worst to the best.
-enum protection_state : uint8_t { unprotected, pending, overdue, current };
-constexpr const char* protection_names[] = {"unprotected", "pending", "overdue", "ok"};
+enum protection_state : uint8_t { unprotected, damaged, pending, overdue, current };
+constexpr const char* protection_names[] = {"unprotected", "damaged", "pending", "overdue", "ok"};
 
 protection_state state_of_copy(int64_t copied_at, int64_t overdue_at) {
   if (overdue_at != 0 && overdue_at <= now_ns()) return overdue;
@@ -30,6 +30,15 @@ int64_t last_run_without_records(const snapshot& records, const job_record& job,
   auto member = is_clustered(records) ? member_at(location_in(of.first, *records.get(of.first, of.second))) : 0;
   return stored_job_state(records, job, member).read([](auto s) {
     return s.getRun().hasSeries() || s.getHasRecords() ? 0 : s.getRun().getSucceededAt();
+  });
+}
+
+// A new backup may refer to the damaged data too.
+bool has_damaged_repository(const snapshot& records, const job_record& job) {
+  return std::ranges::any_of(members_of_job(records, job), [&](member_id member) {
+    return stored_job_state(records, job, member).read([](auto s) {
+      return view(s.getVerify().getError()).starts_with("The repository is damaged");
+    });
   });
 }
 
@@ -54,6 +63,8 @@ backup_status_reader::backup_status_reader(const snapshot& records, const princi
     : records_{records}, who_{who} {
   for (const auto& job : all_jobs(records))
     if (job.is_backup()) jobs_.emplace_back(job, select_for_backup(records, job).everywhere);
+  for (const auto& [job, selected] : jobs_)
+    if (has_damaged_repository(records, job)) damaged_jobs_.insert(job.name);
   for (const auto& key : keys_of(records, table::counters, replica_report_prefix))
     load<schema::ReplicaReport>(records, table::counters, key)->read([&](auto report) {
       for (auto one : report.getReplicas())
@@ -77,7 +88,8 @@ void backup_status_reader::add_protection(schema::BackupStatus::Builder out, con
       jobs.push_back(job.name);
       auto due = overdue_at(job, std::max(stored_at, created_at));
       if (stored_at != 0 || (due && !is_paused(job)))
-        state = std::max(state, state_of_copy(stored_at, due.value_or(0) * second_ns));
+        state = std::max(
+            state, damaged_jobs_.contains(job.name) ? damaged : state_of_copy(stored_at, due.value_or(0) * second_ns));
     }
     out.setLastJobAt(std::max(out.getLastJobAt(), stored_at));
     out.setLastTestAt(std::max(out.getLastTestAt(), tested_at));

@@ -31,7 +31,8 @@ private:
   const snapshot& records_;
   const principal& who_;
   std::vector<std::pair<job_record, std::set<record_key>>> jobs_; // with what each selects
-  std::multimap<std::string, reported_replica> replicas_;         // by the ID of the source
+  std::set<std::string> damaged_jobs_;
+  std::multimap<std::string, reported_replica> replicas_; // by the ID of the source
 };
 
 /// Of what the caller may view, in one project or with an empty name in all. Blocks.

@@ -40,6 +40,9 @@ std::vector<std::string> excluded_paths(const config_map& config) {
   std::vector<std::string> out;
   for (const auto& path : words_of(get(config, "backups.exclude")))
     if (auto normal = normal_guest_path(path); !normal.empty()) out.push_back(normal);
+  for (auto& path : out) // restic negates a class only with ^
+    for (auto at = path.find("[!"); at != std::string::npos; at = path.find("[!", at + 1))
+      if (path[at - 1] != '\\') path[at + 1] = '^';
   return out;
 }
 

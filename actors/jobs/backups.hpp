@@ -150,4 +150,8 @@ outcome<void> store_configuration(job_run& run);
 /// Creates what the backup has and the server lacks. It deletes nothing, and changes only what is still empty.
 outcome<void> restore_configuration(job_run& run, const std::string& id);
 
+/// The instance's record in that backup of the configuration, if it has one.
+outcome<std::optional<spec_record>> instance_in_configuration(job_run& run, const std::string& id,
+                                                              const std::string& key);
+
 } // namespace troupe

@@ -1,6 +1,7 @@
 #include "actors/config/server_keys.hpp"
 #include "actors/daemon/server.hpp"
 #include "actors/jobs/backups.hpp"
+#include "actors/jobs/job_selection.hpp"
 #include "actors/jobs/recovered_pools.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/location.hpp"
@@ -9,6 +10,7 @@
 #include "actors/records/versioned_ids.hpp"
 #include "actors/resources/hooks.hpp"
 #include "actors/resources/planner.hpp"
+#include "actors/storage/volumes.hpp"
 #include "actors/store/restore_plan.hpp"
 #include "backends/backup/stored_volume.hpp"
 #include "backends/host/replace_file.hpp"
@@ -74,6 +76,25 @@ config_map titles_of_backups(const cluster_backup& backup, const std::vector<sto
   return out;
 }
 
+/// A drill's project, network and ACL have one name.
+bool is_drill_in_backup(const cluster_backup& backup, const std::string& name) {
+  const auto& projects = backup.records_of(table::projects);
+  return projects.contains(name) &&
+         is_in_drill(name, config_in(message<schema::ProjectSpec>::from_bytes(projects.at(name))));
+}
+
+/// Without what no job stores: test copies, and the server's own volumes.
+std::vector<std::string> data_to_recover(const snapshot& records, const cluster_backup& backup) {
+  auto out = data_missing_from(records, backup);
+  for (const auto& [key, bytes] : backup.records_of(table::instances))
+    if (spec_record::from_bytes(bytes).read(is_verification)) std::erase(out, "instance " + key);
+  for (const auto& [key, bytes] : backup.records_of(table::custom_volumes))
+    if (auto volume = volume_record::from_bytes(bytes);
+        !check_not_server_volume(volume) || is_in_drill(place_of(volume).project, config_in(volume)))
+      std::erase(out, "storage volume " + key);
+  return out;
+}
+
 // The server that had the job may still run it.
 std::string as_paused_job(const std::string& bytes) {
   auto job = message<schema::JobSpec>::from_bytes(bytes);
@@ -97,6 +118,7 @@ public:
     for (auto [where, noun] : {std::pair{table::certificates, "certificate "}, {table::identities, "identity "}})
       for (auto& [key, bytes] : backup_.records_of(where)) add_record(noun + key, {where, key, bytes});
     if (!is_clustered(records())) add_certificate(server);
+    if (!is_clustered(records())) add_server_volumes();
     add_server_keys(server);
     std::vector<std::string> created;
     auto succeeds = [&](missing_part& part) {
@@ -109,7 +131,7 @@ public:
     run_.context.metadata["adopted"] = dump_json(nlohmann::json(adopted_));
     run_.context.metadata["obstacles"] = dump_json(nlohmann::json(obstacles()));
     run_.context.metadata["created"] = dump_json(nlohmann::json(created));
-    run_.context.metadata["missing"] = dump_json(nlohmann::json(data_missing_from(records(), backup_)));
+    run_.context.metadata["missing"] = dump_json(nlohmann::json(data_to_recover(records(), backup_)));
     run_.context.metadata["members"] = dump_json(nlohmann::json(former_members(records(), backup_)));
     run_.context.metadata["creation_times"] = dump_json(nlohmann::json(creation_times(backup_)));
     return run_.result();
@@ -226,6 +248,7 @@ private:
     if (kind.type == "backup_job" && is_recovering_ && !run_.is_dry) return;
     for (auto& [key, bytes] : backup_.records_of(table_of(kind))) {
       auto id = resource_id::of_key(kind, key);
+      if (is_drill_in_backup(backup_, id.project) || is_drill_in_backup(backup_, id.names.front())) continue;
       auto now = unchanged(records(), table_of(kind), key).value;
       if (now && (!is_untouched_default(id, *now) || is_untouched_default(id, bytes))) continue;
       auto create = [this, id, &was = bytes] {
@@ -254,6 +277,22 @@ private:
                         }
                         return sync_folder(directory);
                       }});
+  }
+
+  void add_server_volumes() {
+    for (const auto& [key, bytes] : backup_.records_of(table::custom_volumes)) {
+      auto volume = volume_record::from_bytes(bytes);
+      if (check_not_server_volume(volume) || records().get(table::custom_volumes, key) ||
+          std::ranges::count(adopted_, "storage volume " + key) > 0)
+        continue;
+      parts_.push_back(
+          {"empty storage volume " + key,
+           [this, where = place_of(volume), config = config_in(volume)]() mutable -> outcome<void> {
+             std::erase_if(config, [](const auto& entry) { return entry.first.starts_with("volatile."); });
+             auto post = TRY(message_from<schema::VolumesPost>({{"name", where.name}, {"config", config}}));
+             return request(role::pools, create_volume{where.pool, {post, run_.head_in(where.project)}});
+           }});
+    }
   }
 
   void add_server_keys(const nlohmann::json& server) {
@@ -302,6 +341,21 @@ outcome<void> store_configuration(job_run& run) {
                      .origin = backup_origin(run.job),
                      .server = installation_id(run.context.records())};
   return in_repository(run, store_backup, of, content, nullptr).map([](auto&&) {});
+}
+
+// A recovery asks for each of its instances, so the file is kept.
+outcome<std::optional<spec_record>> instance_in_configuration(job_run& run, const std::string& id,
+                                                              const std::string& key) {
+  TRY(check_backup_id(id));
+  auto path = backup_cache_of(run.with) + '/' + run.job.name + "/configuration-" + id;
+  auto bytes = read_whole_file(path).value_or("");
+  if (bytes.empty()) {
+    bytes = TRY(read_stored_text(run, id, '/' + std::string{database_file}));
+    TRY(replace_file(path, bytes));
+  }
+  auto backup = TRY(run.context.blocking([&] { return decode_cluster_backup(bytes); }));
+  const auto& all = backup.records_of(table::instances);
+  return all.contains(key) ? std::optional{spec_record::from_bytes(all.at(key))} : std::nullopt;
 }
 
 outcome<void> restore_configuration(job_run& run, const std::string& id) try {

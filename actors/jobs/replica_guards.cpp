@@ -48,6 +48,12 @@ bool has_other_macs(const config_map& replica, const nlohmann::json& source) {
   });
 }
 
+outcome<void> check_not_restored(const config_map& replica, const nlohmann::json& source) {
+  auto time = source.value("config", config_map{})[restored_at_key];
+  if (time.empty() || time == get(replica, restored_at_key)) return {};
+  return fail(fault::wrong_state, "It was deleted and restored on the source, so the replica may have newer data");
+}
+
 } // namespace
 
 // LXD may assign the UUID only at the first start, and an import keeps the time of creation.
@@ -82,7 +88,7 @@ outcome<void> check_instance_replica(const snapshot& records, const spec_record&
   if (!is_true(get(config, start_protection)))
     return fail(fault::wrong_state,
                 "The replica is no longer protected. To overwrite it, set security.protection.start=true");
-  return {};
+  return check_not_restored(config, source);
 }
 
 outcome<void> check_volume_replica(const snapshot& records, const volume_record& replica, const job_record& job,
@@ -101,7 +107,8 @@ outcome<void> check_volume_replica(const snapshot& records, const volume_record&
         return text(s.getName());
       }) + ", which was started here. Rename the volume to keep it, or detach it to overwrite it");
   }
-  if (has_replica_origin(replica, *state, source_volume_origin(source, pool), source, updated_at)) return {};
+  if (has_replica_origin(replica, *state, source_volume_origin(source, pool), source, updated_at))
+    return check_not_restored(config_in(replica), source);
   return fail(fault::already_exists, title + "here has the data of another volume of that name. Rename one of them");
 }
 

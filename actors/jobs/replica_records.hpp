@@ -11,6 +11,8 @@ namespace troupe {
 // until the job's first action has converted them.
 
 inline constexpr const char* replica_origin_key = "user.troupe.replica.origin";
+/// Of a source that was deleted, and then restored from a backup.
+inline constexpr const char* restored_at_key = "user.troupe.restored_at";
 inline constexpr const char* start_protection = "security.protection.start";
 
 /// schema::ReplicaState

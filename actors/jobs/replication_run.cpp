@@ -7,8 +7,8 @@
 namespace troupe {
 namespace {
 
-/// False: it has failed over to this server, and stays as it is. Only a source that has run since then can overwrite
-/// it.
+/// False: it has failed over to this server, and stays as it is. Only a source that has run or failed back since then
+/// can overwrite it.
 outcome<bool> needs_replica(const job_run& run, const std::string& key, const source_instance& of) {
   auto records = run.context.records();
   auto state = find_replica(records, run.job, {table::instances, key});
@@ -16,7 +16,10 @@ outcome<bool> needs_replica(const job_run& run, const std::string& key, const so
   if (!state->origin.empty() && state->origin != source_instance_origin(of.shown))
     return fail(fault::already_exists, "Another instance of that name has failed over to this server");
   auto started_at = from_rfc3339(of.shown.value("last_used_at", "")).value_or(0);
-  if (started_at > state->updated_at && !has_run_since(records, *own_instance(records, key), started_at) &&
+  auto here = *own_instance(records, key);
+  bool has_failed_back =
+      is_true(config_in(here)[start_protection]) && of.shown.value("config", config_map{}).contains(replica_origin_key);
+  if ((has_failed_back || (started_at > state->updated_at && !has_run_since(records, here, started_at))) &&
       run.post.read([](auto p) { return p.getOverwrite(); }))
     return true;
   if (!of.runs()) return false;

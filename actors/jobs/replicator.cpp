@@ -4,6 +4,7 @@
 #include "actors/config/cloud_init_id.hpp"
 #include "actors/config/volume_content.hpp"
 #include "actors/instances/inherited_ids.hpp"
+#include "actors/instances/instance_copy.hpp"
 #include "actors/jobs/job_selection.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/instance_admission.hpp"
@@ -71,6 +72,22 @@ outcome<void> grow_replica(job_run& run, const spec_record& replica, const sourc
                            {"config", to_map(s.getConfig())},
                            {"devices", devices}});
   });
+}
+
+// A refresh keeps the old settings. Those of the pool's driver stay.
+outcome<void> update_volume_replica(job_run& run, const volume_place& where, const nlohmann::json& source) {
+  auto replica = TRY(find_volume(run.context.records(), where));
+  auto present = config_in(replica), changes = source.value("config", config_map{});
+  for (const auto& entry : present) changes.emplace(entry.first, "");
+  std::erase_if(changes, [&](const auto& entry) {
+    return entry.second == get(present, entry.first) ||
+           !matches_key("backups. security. snapshots. user.", entry.first) ||
+           matches_key("user.troupe.replica. user.troupe.failover.", entry.first);
+  });
+  auto description = source.value("description", "");
+  if (changes.empty() && description == replica.read([](auto v) { return text(v.getDescription()); })) return {};
+  auto put = TRY(message_from<schema::VolumePut>({{"config", changes}, {"description", description}}));
+  return run.perform(role::pools, update_volume{where.pool, where.name, "", {put, run.head_in(where.project)}, true});
 }
 
 } // namespace
@@ -271,6 +288,9 @@ nlohmann::json replicator::settings_of(const source_instance& of) const {
   auto profiles = of.shown.value("profiles", std::vector<std::string>{}); // which may have another size here
   auto here = expand(run_.with.db.read(), of.project, profiles, {}, devices).devices;
   for (auto& [name, root] : enlarged_root(here, of)) devices[name] = root;
+  if (auto replica = own_instance(run_.with.db.read(), replica_key(of))) // it stays in its pool
+    devices = with_root_in(expand(run_.with.db.read(), of.project, profiles, {}, devices).devices, devices,
+                           replica->read([](auto s) { return text(s.getPool()); }));
   return {{"architecture", of.shown.value("architecture", "")},
           {"description", of.shown.value("description", "")},
           {"profiles", profiles},
@@ -326,7 +346,8 @@ outcome<void> replicator::pull_volume(const source_instance& of, const replicate
   auto begun = TRY(TRY(peers())->receive(volume.replica.pool, {request, head_for(project, url, to_trash)}));
   TRY(run_.context.await(id_of(begun), on_cancel::cancel));
   TRY(save_replica(run_, key, state));
-  return before ? outcome<void>{} : expect_replica(run_, "");
+  if (!before) TRY(expect_replica(run_, ""));
+  return update_volume_replica(run_, volume.replica, shown);
 }
 
 } // namespace troupe

@@ -105,6 +105,7 @@ private:
   config_map source_ids_;                                     // by URL
   config_map former_keys_;                                    // of the replicas that a dry run would rename
   std::set<std::string> deleted_;
+  mutable std::set<record_key> trashed_; // by this run; one must not push another out of the trash
 };
 
 } // namespace troupe

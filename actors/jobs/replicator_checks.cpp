@@ -15,10 +15,15 @@ namespace troupe {
 // A refresh deletes the snapshots that the source lacks, and the trash does not keep those.
 outcome<bool> replicator::check_overwrite(const source_instance& of, const record_key& here, const std::string& url,
                                           outcome<void> verdict, bool is_same) const {
-  auto former = find_replica(run_.context.records(), run_.job, here).value_or(replica_state{}).source_server,
-       server = id_on_source("/1.0/projects/default");
-  if (verdict && (former.empty() || server.empty() || former == server)) return false;
-  if (verdict) verdict = fail(fault::wrong_state, "The source was reinstalled, so the replica may have newer data");
+  auto former = find_replica(run_.context.records(), run_.job, here).value_or(replica_state{});
+  auto has_changed = [](const std::string& was, const std::string& is) {
+    return !was.empty() && !is.empty() && was != is;
+  };
+  if (verdict && has_changed(former.source_server, id_on_source("/1.0/projects/default")))
+    verdict = fail(fault::wrong_state, "The source was reinstalled, so the replica may have newer data");
+  if (verdict && has_changed(former.source_id, id_on_source(url)))
+    verdict = fail(fault::wrong_state, "It was deleted and imported on the source, so the replica may have newer data");
+  if (verdict) return false;
   if (!is_same) return tl::unexpected{verdict.error()};
   if (!run_.post.read([](auto p) { return p.getOverwrite(); }) || !matches_names(run_.patterns(), of.name))
     return fail(verdict.error().code,
@@ -45,7 +50,8 @@ outcome<bool> replicator::check_overwrite(const source_instance& of, const recor
                 here.second + " has snapshots that the source lacks; copy or delete them first: " + joined(lost, ", "));
   if (!has_trash(records, here.second.substr(0, here.second.find('/'))))
     return fail(fault::unsupported, "The project has no trash for the present data");
-  return true;
+  trashed_.insert(here);
+  return check_trash_holds(records, trashed_).map([] { return true; });
 }
 
 // The source is asked again, because another instance may have got the name since it was listed.

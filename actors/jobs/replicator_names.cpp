@@ -2,6 +2,7 @@
 #include "actors/jobs/job_status.hpp"
 #include "actors/jobs/replicator.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/shared_pools.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "messages/json_read.hpp"
 #include "messages/time.hpp"
@@ -69,7 +70,8 @@ outcome<void> replicator::follow_source() {
     source_instance one{shown};
     if (matches_names(run_.setting("projects"), one.project)) source_names_.insert(one.name);
     auto config = shown.value("expanded_config", config_map{});
-    if (!config.contains(replica_job_key) && !config.contains(verification_key)) listed_.push_back(one);
+    bool is_replica = config.contains(replica_job_key) && is_true(config[start_protection]);
+    if (!is_replica && !config.contains(verification_key)) listed_.push_back(one);
   }
   TRY(read_source_ids());
   auto sources = origins();
@@ -91,8 +93,13 @@ void replicator::report_to_source() const {
   if (run_.is_dry || !source_.has_extension("troupe_backup_proof")) return;
   nlohmann::json report{{"id", uuid_of(server_id(run_.with.db) + run_.job.name)},
                         {"name", in_project(own_name(run_.context.records(), run_.with.server_name), run_.job.name)}};
+  auto is_detached = [&](const record_key& of) { // no run updates it any more
+    auto records = run_.context.records();
+    auto volume = of.first == table::custom_volumes ? own_volume(records, of.second) : std::nullopt;
+    return volume && instances_with_volume(records, place_of(*volume)).empty();
+  };
   for (const auto& [key, state] : all_replicas(run_))
-    if (!state.has_failed_over && !state.source_id.empty())
+    if (!state.has_failed_over && !state.source_id.empty() && !is_detached(key))
       report["replicas"].push_back(
           {{"id", state.source_id},
            {"updated_at", to_rfc3339(state.updated_at)},

@@ -149,17 +149,6 @@ std::string as_copy(const snapshot& records, const record_key& of) {
   return std::string{changed(with_config(spec_record::from_bytes(bytes), config), [](auto s) { s.setId(0); }).bytes()};
 }
 
-// Older entries give way to it. If that is not enough, it would be deleted at once.
-outcome<void> check_quota_has_room(const snapshot& records, const trashed_resource& it) {
-  if (!is_limited(it.project.config)) return {};
-  auto used = use_of_project(records, it.project.name, [](std::string_view) { return false; });
-  auto more = quota_of(records, it.of);
-  project_use sum{.disk = used.disk + more, .pools = {{it.pool, used.pools[it.pool] + more}}};
-  return check_limits(it.project, sum).map_error([](const error& why) {
-    return error{why.code, "The trash has no space for the present data. " + why.message};
-  });
-}
-
 void keep_overwritten(saga& plan, const snapshot& records, const trashed_resource& it, saga_step& step) {
   step.args["keep"] = it.volume_in_trash();
   add_entry(plan, records, it, [&](entry_builder e) {
@@ -233,6 +222,27 @@ config_map ids_of_disks(const snapshot& records, std::string_view project, const
   return out;
 }
 
+outcome<void> check_trash_holds(const snapshot& records, const std::set<record_key>& overwritten) {
+  std::map<std::string, project_use> sums;
+  for (const auto& of : overwritten) {
+    auto project = find_project(records, of.second.substr(0, of.second.find('/')));
+    auto bytes = records.get(of.first, of.second);
+    if (!bytes || !is_limited(project.config)) continue;
+    if (!sums.contains(project.name))
+      sums[project.name] = use_of_project(records, project.name, [](std::string_view) { return false; });
+    auto pool_of = [](auto record) { return text(record.getPool()); };
+    auto pool = of.first == table::instances ? spec_record::from_bytes(*bytes).read(pool_of)
+                                             : volume_record::from_bytes(*bytes).read(pool_of);
+    auto& sum = sums[project.name];
+    auto more = quota_of(records, of);
+    sum.disk += more;
+    sum.pools[pool] += more;
+    if (auto fits = check_limits(project, project_use{.disk = sum.disk, .pools = {{pool, sum.pools[pool]}}}); !fits)
+      return fail(fits.error().code, "The trash has no space for the present data. " + fits.error().message);
+  }
+  return {};
+}
+
 outcome<void> keep_in_trash(const services& with, saga& plan) {
   if (plan.kind == "instance.delete" || plan.kind == "volume.delete") {
     auto records = with.db.read();
@@ -244,7 +254,7 @@ outcome<void> keep_in_trash(const services& with, saga& plan) {
     auto records = with.db.read();
     auto it = TRY(resource_to_keep(with, records, plan, step));
     if (!it) continue;
-    TRY(check_quota_has_room(records, *it));
+    TRY(check_trash_holds(records, {it->of}));
     keep_overwritten(plan, records, *it, step);
   }
   return {};

@@ -3,6 +3,8 @@
 #include "actors/operations/saga.hpp"
 #include "actors/records/trash_records.hpp"
 
+#include <set>
+
 namespace troupe {
 
 /// Whether that project can put anything into the trash.
@@ -10,6 +12,10 @@ bool has_trash(const snapshot& records, std::string_view project);
 
 /// The IDs of the custom volumes that these devices name now, by device.
 config_map ids_of_disks(const snapshot& records, std::string_view project, const device_map& devices);
+
+/// Fails unless the projects' quotas hold the present data of all these instances and volumes once more. Older entries
+/// give way to them.
+outcome<void> check_trash_holds(const snapshot& records, const std::set<record_key>& overwritten);
 
 /// Changes a saga that deletes or overwrites an instance or custom volume, so that the data stays in the trash, if its
 /// request or its project asks for that. Other sagas stay as they are.

@@ -67,7 +67,8 @@ outcome<std::vector<stored_entry>> list_in_backup(const restic_repository& repos
 
 // Only the long format has the targets.
 outcome<std::string> follow_link_in_backup(const restic_repository& repository, const std::string& id,
-                                           const std::string& root, const std::string& path, const cancel_token& stop) {
+                                           const std::string& root, const std::string& mount_point,
+                                           const std::string& path, const cancel_token& stop) {
   std::vector<std::string> prefixes;
   for (auto name : split_nonempty(path, '/'))
     prefixes.push_back((prefixes.empty() ? root : prefixes.back()) + '/' + std::string{name});
@@ -81,7 +82,8 @@ outcome<std::string> follow_link_in_backup(const restic_repository& repository, 
     for (const auto& prefix : prefixes) {
       auto start = prefix + " -> ";
       if (!line.starts_with(start)) continue;
-      auto target = std::filesystem::path{prefix.substr(root.size())}.parent_path() / line.substr(start.size());
+      auto target =
+          std::filesystem::path{mount_point + prefix.substr(root.size())}.parent_path() / line.substr(start.size());
       out = normal_guest_path(target.string() + path.substr(prefix.size() - root.size()));
     }
     return {};

@@ -21,10 +21,11 @@ struct stored_entry {
 /// The path's own entry, followed by those of a directory. `not_found` if the backup has no such path.
 outcome<std::vector<stored_entry>> list_in_backup(const restic_repository& repository, const stored_path& at,
                                                   const cancel_token& stop);
-/// The path with its first symlink replaced by the target, as a guest with that root would see it. `not_found`: it has
-/// none.
+/// The path with its first symlink replaced by the target, as a guest that has `root` at `mount_point` sees it.
+/// `not_found`: it has none.
 outcome<std::string> follow_link_in_backup(const restic_repository& repository, const std::string& id,
-                                           const std::string& root, const std::string& path, const cancel_token& stop);
+                                           const std::string& root, const std::string& mount_point,
+                                           const std::string& path, const cancel_token& stop);
 /// Returns a file, or a directory as a tar archive. With an `output`, it is written there instead.
 outcome<std::string> read_from_backup(const restic_repository& repository, const stored_path& at,
                                       const cancel_token& stop, int output = -1);

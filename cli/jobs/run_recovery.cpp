@@ -165,6 +165,8 @@ private:
     auto parts = split(key, '/'); // PROJECT/NAME, or PROJECT/POOL/NAME
     json as{{"project", parts.front()}, {"name", parts.back()}, {"pool", parts.size() == 3 ? parts[1] : ""}};
     as["keep_identity"] = true;
+    if (time_of_backup(latest_[title]) < time_of_backup(latest_[""]) && !predates_its_subject(title))
+      as["configuration"] = latest_[""]["id"];
     auto done =
         obstacles_.contains(title) ? fail(fault::invalid, text_of(obstacles_, title)) : restore_from(there, title, as);
     if (done)

@@ -92,6 +92,20 @@ class Repository(JobTest):
                 self.assertEqual((len(job.backups()), job.pull("default/data", "/file") == texts[1]), (1, True))
                 self.assertGreater(os.statvfs(disk).f_bavail, 0)
 
+    def test_a_run_heals_a_repaired_repository(self):
+        job, text = self.job("healed"), os.urandom(MIB).hex()
+        name = self.container("db")
+        self.write(name, text)
+        job.run()
+        max(pathlib.Path(job.repository).glob("data/*/*"), key=lambda pack: pack.stat().st_size).unlink()
+        job.act("verify")
+        self.assertEqual(self.daemon.get("/1.0/backup-status")[0]["state"], "damaged")
+        job.shell("restic rebuild-index")
+        job.run()
+        job.run("verify")
+        self.daemon.troupe("backup", "status", "--check")
+        self.assertTrue(job.pull(name, "/root/file", "--id", job.backups()[0]["id"]) == text)
+
     def test_a_stalled_repository_fails_the_run(self):
         self.volume("data")
         job = self.job("stalled", {"repository": "sftp:vault:/none", "sftp.command": "tail -f /dev/null", "timeout": "2S"})

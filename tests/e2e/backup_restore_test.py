@@ -67,6 +67,22 @@ class Restores(JobTest):
             self.daemon.troupe("trash", "restore", entry["id"], self.name("former") if entry["name"] == name else "former")
         self.assertEqual((self.read(self.daemon.name("former")), (self.volume_path("former") / "file").read_text()), ("new", "new\n"))
 
+    def test_in_place_spares_other_instances_and_needs_the_trash_for_all_parts(self):
+        name, job = self.with_volume("quota", "-d", "root,size=60MiB"), self.job("quota")
+        self.daemon.lxc("storage", "volume", "set", "default", "quota", "size=40MiB")
+        job.run()
+        self.shell(name, "printf new | tee /root/file >/data/file")
+        self.daemon.turn("stop", name, force=True)
+        refusal = lambda: self.refusal("backup", "restore", job.name, name, "--in-place", "--with-volumes")
+        self.daemon.lxc("project", "set", "default", "limits.disk=170MiB")
+        said = refusal()
+        self.daemon.lxc("project", "unset", "default", "limits.disk")
+        self.assertIn("The trash has no space", said)
+        other = self.container("other")
+        self.daemon.lxc("storage", "volume", "attach", "default", "quota", other, "/data")
+        self.assertIn(other, refusal())
+        self.assertEqual((self.read(name), (volume_path(self.daemon, "quota") / "file").read_text()), ("new", "new"))
+
     def test_in_place_does_not_overwrite_a_namesake(self):
         name, job = self.container("same"), self.job("same")
         job.run()
@@ -89,11 +105,12 @@ class Restores(JobTest):
         self.assertEqual(self.shell(name, "ls /data"), "log\n")
 
     def test_hooks_run_around_the_snapshot_and_paths_are_excluded(self):
-        name = self.with_volume("hooks", "-c", "backups.hook.before=echo dump >/data/dump", "-c", "backups.hook.after=rm /data/dump", "-c", "backups.exclude=/root/cache, /root/*.tmp")
-        job = self.job("hooks")
-        self.shell(name, "cd /root; mkdir cache; touch cache/x a.tmp kept; ln -s /data link")
+        name = self.with_volume("hooks", "-c", "backups.hook.before=echo dump >/data/dump", "-c", "backups.hook.after=rm /data/dump", "-c", "backups.exclude=/root/cache, /root/[!k]*.tmp")
+        job = self.job("hooks", {"instances": name})
+        self.shell(name, "cd /root; mkdir cache; touch cache/x a.tmp kept; ln -s /data link; echo root >kept; ln -s /root/kept /data/.out")
+        self.daemon.lxc("storage", "volume", "attach", "default", "hooks", self.container("other"), "/data")
         job.run()
-        self.assertEqual((job.pull(name, "/root/link/dump"), self.shell(name, "ls /data")), ("dump\n", ""))
+        self.assertEqual((job.pull(name, "/root/link/dump"), job.pull(name, "/data/.out"), self.shell(name, "ls /data")), ("dump\n", "root\n", ""))
         self.assertEqual(self.daemon.troupe("backup", "browse", job.name, name, "/root", "-c", "nt", "-f", "csv").stdout, "kept,file\nlink,symlink\n")
         for script, timeout, said in (("echo locked >&2; exit 3", "5M", "exited with 3: locked"), ("exec tail -f /dev/null", "3S", "hooks.timeout")):
             job.set({"hooks.timeout": timeout})
@@ -160,6 +177,22 @@ class Pools(JobTest):
         self.assertIn("no space for the copy", job.act()["err"])
         self.assertIn("no space for a test copy", job.act("drill")["err"])
         self.assertTrue(job.pull(name, "/root/file") == self.read(name) == text)
+
+    def test_a_recovery_has_the_latest_settings(self):
+        lost, new = self.spare(), self.spare()
+        for command in ("storage create one dir", "storage create two dir", "storage volume create one exports", "config set storage.backups_volume=one/exports",
+                        "profile create gone", "init --empty web -s one -p gone", "file push - web/file"):
+            lost.lxc(*command.split(), stdin="stored" if "push" in command else "")
+        job = BackupJob(lost, "data")
+        job.run()
+        for command in ("profile remove web gone", "profile delete gone", "move web --storage two", "config set web limits.memory=99MiB"):
+            lost.lxc(*command.split())
+        BackupJob(lost, "settings", {"repository": job.repository, "configuration": "true", "instances": "!*"}).run()
+        new.troupe("backup", "recover", f"repository={job.repository}", f"password={PASSWORD}")
+        self.assertEqual((new.lxc_out("list", "-c", "nb,limits.memory", "-f", "csv"), new.lxc_out("file", "pull", "web/file", "-")), ("web,two,99MiB", "stored"))
+        for daemon in (lost, new):
+            self.assertEqual(daemon.lxc_out("config", "get", "storage.backups_volume"), "one/exports")
+            daemon.lxc("config", "unset", "storage.backups_volume")
 
     def test_a_recovery_adopts_a_surviving_pool(self):
         disk, lost = self.disk("survivor", "24m"), self.spare()

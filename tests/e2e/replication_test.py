@@ -6,7 +6,7 @@ import signal
 import unittest
 
 from identities import free_port
-from jobs_e2e import job_metric, open_warnings
+from jobs_e2e import BackupJob, job_metric, open_warnings
 from pair_e2e import Pair
 from real_lxd import Lxd
 from troupe_e2e import eventually, sha256
@@ -73,8 +73,9 @@ class Replication(Pair):
         self.assertEqual((self.read(name, daemon=self.near), self.snapshots(name, self.near)), ("never replicated", ["late"]))
         self.near.lxc("delete", f"{name}/late")
         back("run", "--overwrite")
+        self.far.turn("stop", name, force=True)
         back("failover")
-        self.assertEqual(self.near.exec(name, "cat", "/root/file", "/data/file").stdout, "standbystandby")
+        self.assertEqual((self.read(name, daemon=self.near), self.volume_file(self.near, "home").read_text()), ("standby", "standby"))
         self.assertEqual((identity(self.near), identity(self.far)), (before, before))
         for entry in self.near.get("/1.0/trash?recursion=1"):
             self.near.troupe("trash", "restore", entry["id"], former if entry["name"] == name else "former")
@@ -84,6 +85,39 @@ class Replication(Pair):
         self.assertEqual(self.read(name), "home again")
         for entry in self.far.get("/1.0/trash"):
             self.far.outcome("DELETE", entry)
+
+    def test_a_source_from_a_backup_does_not_overwrite_its_replica(self):
+        name, backup, archive = self.stopped("older"), BackupJob(self.near, "older", {"instances": "older-*"}), self.near.home / "older.tar.gz"
+        self.addCleanup(backup.delete)
+        backup.run()
+        self.near.lxc("export", name, archive)
+        self.write(name, "newer")
+        self.job("older-*")
+        self.replicate()
+        for words in (("import", archive), ("backup", "restore", backup.name, name)):
+            self.near.delete(name)
+            self.near.troupe(*words)
+            self.assertIn("may have newer data", self.refusal())
+            self.assertEqual(self.read(name), "newer")
+        self.far.troupe("replication-job", "run", "standby", "--overwrite")
+        self.replicate()
+        self.assertEqual(self.read(name), "first")
+        [entry] = self.far.get("/1.0/trash")
+        self.far.outcome("DELETE", entry)
+
+    def test_replicas_follow_the_settings_of_volumes_and_stay_in_their_pool(self):
+        name = self.stopped("moved")
+        self.attach_new_volume(name, "moved", "first")
+        self.near.troupe("storage", "volume", "set", "default", "moved", "backups.exclude=/db")
+        self.job("moved-*")
+        self.replicate()
+        self.near.troupe("storage", "volume", "set", "default", "moved", "backups.exclude=", "snapshots.expiry=1y")
+        self.near.lxc("storage", "create", "second", "dir")
+        self.near.lxc("move", name, "--storage", "second")
+        self.write(name, "second")
+        self.fail_over()
+        config = self.far.get("/1.0/storage-pools/default/volumes/custom/moved")["config"]
+        self.assertEqual((self.read(name), config.get("backups.exclude"), config["snapshots.expiry"]), ("second", None, "1y"))
 
     def test_a_drill_leaves_the_replica_as_it_is_and_the_source_shows_both(self):
         name = self.stopped("tried")

@@ -40,6 +40,7 @@ std::string telling_value(const config_key& row) {
                                                                {&forms::level, "7"},
                                                                {&forms::rlimit, "64"},
                                                                {&forms::names, "overlay"},
+                                                               {&forms::path_patterns, "/tmp"},
                                                                {&forms::span, "3d"},
                                                                {&forms::times, "@daily"},
                                                                {&forms::pattern, "x%d"},

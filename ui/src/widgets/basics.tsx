@@ -58,7 +58,7 @@ const tones: Record<string, string[]> = {
     "drop",
     "HEALTH_ERR",
     "unprotected",
-    "overdue",
+    "damaged",
     "UNREACHABLE",
   ],
 };
