@@ -469,6 +469,10 @@ class Api(Routes):
         """Restore a cluster backup."""
         return cast("Started", await self._send("POST", "/1.0/cluster/restore", body, {"dry-run": dry_run}, {}))
 
+    async def get_cluster_what_if(self, *, failure_domain: str | None = None, members: str | None = None) -> m.LossForecast:
+        """Show what would happen if members failed."""
+        return cast("m.LossForecast", await self._send("GET", "/1.0/cluster/what-if", None, {"failure-domain": failure_domain, "members": members}, {}))
+
     async def get_documents(self, *, project: str | None = None, recursion: int | None = 1) -> list[m.Document]:
         """List the applied documents."""
         return cast("list[m.Document]", await self._send("GET", "/1.0/documents", None, {"project": project, "recursion": recursion}, {}))

@@ -150,6 +150,7 @@ CloudDisk = TypedDict("CloudDisk", {
     "device": str,
     "osd": int,
     "path": str,
+    "problem": str,
     "serial": str,
     "state": str,
 }, total=False)
@@ -776,6 +777,23 @@ JobsPost = TypedDict("JobsPost", {
 KindField = TypedDict("KindField", {
     "name": str,
     "type": str,
+}, total=False)
+LossForecast = TypedDict("LossForecast", {
+    "ceph_serves": bool,
+    "cloud_quorum": bool,
+    "database_quorum": bool,
+    "instances": "list[LossForecastInstance]",
+    "members": list[str],
+    "problems": list[str],
+}, total=False)
+LossForecastInstance = TypedDict("LossForecastInstance", {
+    "member": str,
+    "name": str,
+    "outcome": str,
+    "project": str,
+    "reason": str,
+    "running": bool,
+    "target": str,
 }, total=False)
 MemberState = TypedDict("MemberState", {
     "storage_pools": "dict[str, PoolResources]",
@@ -1613,6 +1631,7 @@ StoredBackup = TypedDict("StoredBackup", {
 }, total=False)
 StoredBackupPost = TypedDict("StoredBackupPost", {
     "config": dict[str, str],
+    "configuration": str,
     "devices": dict[str, dict[str, str]],
     "dry_run": bool,
     "expanded": bool,
