@@ -119,7 +119,12 @@ std::string backup_identity::path() const {
 }
 
 outcome<void> open_repository(const restic_repository& repository, const cancel_token& stop) {
-  return run_quietly(repository, {.arguments = {"cat", "config", "--no-lock"}, .patience = open_patience}, stop);
+  restic_call call{.arguments = {"cat", "config", "--no-lock"}, .patience = open_patience};
+  call.take_line = [](std::string_view line) -> outcome<void> { // restic 0.18 would try again for 15 minutes
+    if (line.find("bucket does not exist") == std::string_view::npos) return {};
+    return fail(fault::not_found, "The repository does not exist or cannot be reached: its bucket does not exist");
+  };
+  return run_restic(repository, call, stop).map([](auto&&) {});
 }
 
 outcome<void> create_repository(const restic_repository& repository, const cancel_token& stop) {
