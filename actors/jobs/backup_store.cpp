@@ -13,7 +13,6 @@
 #include "messages/json_text.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/sha256.hpp"
-#include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -318,7 +317,7 @@ private:
   std::string detail_of(const backup_source& source) const {
     std::vector<std::string> parts;
     if (auto added = parse_number<uint64_t>(get(*source.order.figures, "added_bytes")))
-      parts.push_back(size_text(*added) + " added");
+      parts.push_back(std::to_string((*added + 1023) / 1024) + " KiB added");
     if (&source != &sources_.front()) parts.push_back("with " + sources_.front().order.of.name);
     if (source.has_hooks) parts.emplace_back("with hooks");
     if (source.copy.empty()) parts.emplace_back("read in place, as the pool has no space for a copy");

@@ -1,6 +1,7 @@
 #include "actors/jobs/job_selection.hpp"
 #include "actors/jobs/replicator.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/member_parts.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
 

@@ -117,7 +117,7 @@ outcome<void> change_password(job_run& run) {
   TRY(run.change_state([&](auto state) { state.setPassword(former); }));
   TRY(run.context.blocking([&] { return add_password(repository, fresh, run.context.stop); }));
   auto jobs = all_jobs(run.context.records());
-  std::ranges::stable_partition(jobs, [&](const auto& job) { return job.name != run.job.name; });
+  std::stable_partition(jobs.begin(), jobs.end(), [&](const auto& job) { return job.name != run.job.name; });
   for (const auto& job : jobs) {
     if (normalized_repository(job) != normalized_repository(run.job) ||
         (job.name != run.job.name && get(job.config, "password") != former))

@@ -1,4 +1,5 @@
 #include "cli/base/interrupt.hpp"
+#include "cli/base/progress.hpp"
 #include "cli/instances/wishes.hpp"
 #include "cli/jobs/commands.hpp"
 #include "cli/jobs/download.hpp"
@@ -10,7 +11,6 @@
 #include "cli/tasks/task.hpp"
 #include "messages/json_read.hpp"
 #include "messages/percent.hpp"
-#include "runtime/base/size.hpp"
 
 #include <iostream>
 #include <set>
@@ -23,7 +23,7 @@ namespace {
 
 std::string stored_size(const json& one) {
   auto bytes = one.value("size", uint64_t{0});
-  return bytes == 0 ? "" : size_text(bytes);
+  return bytes == 0 ? "" : human_size(bytes);
 }
 
 constexpr column stored_file_columns[] = {
