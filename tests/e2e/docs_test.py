@@ -16,11 +16,15 @@ PAGES = ["README.md", *sorted(str(page.relative_to(ROOT)) for page in (ROOT / "d
 for name in ("install", "upgrade", "disaster-recovery"):  # their commands change a host: package_test has one for them
     PAGES.remove(f"docs/how-to/{name}.md")
 
+BACKED_UP = ["lxc init busybox c1", "lxc storage volume create default data",
+             "troupe backup-job create nightly repository=$PWD/repository password=secret configuration=false", "troupe backup-job run nightly"]
 # What a page takes for granted.
 BEFORE = {
     "README.md": ["lxc launch busybox first", "lxc init busybox c1"],
     "docs/how-to/backups.md": ["lxc init busybox c1", "lxc storage create fast dir", "lxc storage volume create default data"],
-    "docs/how-to/backup-jobs.md": ["lxc init busybox c1", "lxc storage volume create default data", "echo secret >password.txt"],
+    "docs/how-to/backup-checks.md": BACKED_UP,
+    "docs/how-to/backup-jobs.md": ["lxc init busybox db", "echo secret >password.txt"],
+    "docs/how-to/restore.md": BACKED_UP,
     "docs/how-to/networks.md": ["lxc init busybox c1"],
     "docs/how-to/network-acls.md": ["lxc init busybox db", "lxc network acl create postgres"],
     "docs/how-to/port-forwarding.md": ["lxc launch busybox c1"],
@@ -145,6 +149,8 @@ class DocsTest(DaemonTest):
         """The next page begins with a daemon as `init` leaves it."""
         for instance in self.daemon.get("/1.0/instances?recursion=1&all-projects=true"):
             self.daemon.lxc("delete", "-f", instance["name"], "--project", instance["project"])
+        for url in self.daemon.get("/1.0/backup-jobs") + self.daemon.get("/1.0/trash"):
+            self.daemon.outcome("DELETE", url)
         self.daemon.lxc("config", "set", "storage.images_volume=", "storage.backups_volume=")
         self.daemon.lxc("network", "set", self.daemon.bridge, "security.acls=")
         for pool in self.daemon.get("/1.0/storage-pools?recursion=1"):

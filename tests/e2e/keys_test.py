@@ -16,6 +16,7 @@ INTERCEPTED = {f"security.syscalls.intercept.{call}" for call in ("mknod", "setx
 PROVED = INTERCEPTED | {"snapshots.expiry", "snapshots.pattern", "snapshots.schedule", "snapshots.schedule.stopped", "snapshots.keep.hourly", "snapshots.keep.daily",
           "snapshots.keep.weekly", "snapshots.keep.monthly", "security.devlxd", "security.devlxd.images",
           "placement.group", "placement.members", "placement.members.rigor", "cluster.rebalance",  # by cluster_placement_test.py
+          "backups.exclude", "backups.hook.before", "backups.hook.after",  # by backup_restore_test.py
           "raw.apparmor"}  # by apparmor_test.py
 
 RLIMITS = {  # key: (value, /proc/PID/limits row, soft and hard as it shows them)

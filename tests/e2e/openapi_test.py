@@ -73,7 +73,7 @@ class Responses(DaemonTest):
             for path, item in DOCUMENT["paths"].items():
                 parent, _, last = path.rpartition("/")
                 is_below = "{" not in last and re.fullmatch(re.sub(r"{\w+}", "[^/]+", parent), url)
-                if is_below and "200" in item.get("get", {}).get("responses", {}) and last not in ("files", "image-catalog", "acl-decision", "uefi-vars"):
+                if is_below and "200" in item.get("get", {}).get("responses", {}) and last not in ("files", "image-catalog", "acl-decision", "uefi-vars", "what-if"):
                     for query in ("", "?recursion=1", "?recursion=2"):
                         self.check("GET", f"{url}/{last}{query}")
 
