@@ -57,7 +57,10 @@ class Repository(JobTest):
         vault = BackupJob(self.spare(), job.name, {"repository": job.repository, "keep.last": "1"})
         self.assertIn("omits 2 backups of another server", vault.command("prune").stderr)
         self.assertEqual(self.contents(job), ["one", "two"])
-        vault.set({"claim": "true"})
+        vault.set({"claim": "true", "paused": "true"})
+        self.assertIn("is paused", vault.command("prune", check=False).stderr)
+        self.assertEqual(self.contents(job), ["one", "two"])
+        vault.set({"paused": "false"})
         vault.command("prune")
         self.assertEqual(self.contents(job), ["two"])
 
@@ -111,14 +114,21 @@ class Repository(JobTest):
         job = self.job("stalled", {"repository": "sftp:vault:/none", "sftp.command": "tail -f /dev/null", "timeout": "2S"})
         self.assertIn("did not answer within 2 s", job.act()["err"])
 
-    def test_a_failed_scheduled_run_is_repeated(self):
-        (self.volume("data") / "file").write_text("one")
+    def test_prunes_and_drills_have_schedules_and_a_failed_run_is_repeated(self):
+        upkeep = self.job("upkeep", {"keep.last": "1", "prune.schedule": "0 0 29 2 *"})
+        self.store(upkeep, self.volume("data") / "file", "expires", "one")
+        self.assertEqual(self.contents(upkeep), ["expires", "one"])
+        upkeep.set({"prune.schedule": "* * * * *", "drill.schedule": "* * * * *"})
         job = self.job("again", {"instances": "missing", "volumes": "data", "schedule": "* * * * *", "retries": "2", "retries.delay": "1S"})
         runs = lambda: [one for one in self.daemon.get("/1.0/operations?all=1&recursion=2").get("failure", []) if job.url in str(one["resources"])]
         eventually(runs, "the scheduled run")
         job.set({"schedule": "0 0 29 2 *"})
         eventually(lambda: len(runs()) == 3, "two repeats")
-        self.assertEqual(self.contents(job), ["one"])
+        state = lambda: self.daemon.get(f"{upkeep.url}/state")[0]
+        eventually(lambda: all(state()[action]["operation"] for action in ("prune", "drill")), "the prune and the drill")
+        upkeep.set({"paused": "true"})
+        eventually(lambda: not self.daemon.get("/1.0/operations").get("running"), "the end of their repeats")
+        self.assertEqual((self.contents(job), self.contents(upkeep), state()["drill"]["error"]), (["one"], ["one"], ""))
 
 
 if __name__ == "__main__":
