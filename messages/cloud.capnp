@@ -18,7 +18,7 @@ struct CloudInventory {
   components     @6 :List(Component);
   disks          @7 :List(Disk);
   interfaces     @8 :List(Interface);
-  struct Component { name @0 :Text; version @1 :Text; problem @2 :Text; }   # ceph, cephfs, ovn, zfs, btrfs or busybox
+  struct Component { name @0 :Text; version @1 :Text; problem @2 :Text; }   # such as ceph, ovn, zfs or encryption
   struct Disk {
     path       @0 :Text;
     aliases    @1 :List(Text);            # other paths of it, a stable one first
@@ -39,8 +39,10 @@ struct CloudInventory {
 
 # ---- requests
 
-struct CloudDiskChoice { path @0 :Text; wipe @1 :Bool; encrypt @2 :Bool; }
-struct CloudDiskFilter { find @0 :Text; findMin @1 :UInt32; findMax @2 :UInt32; wipe @3 :Bool; encrypt @4 :Bool; }
+struct CloudDiskChoice { path @0 :Text; wipe @1 :Bool; encrypt @2 :Bool; deviceClass @3 :Text; }
+struct CloudDiskFilter {
+  find @0 :Text; findMin @1 :UInt32; findMax @2 :UInt32; wipe @3 :Bool; encrypt @4 :Bool; deviceClass @5 :Text;
+}
 struct CloudServer {
   name      @0 :Text;
   address   @1 :Text;                     # IP or IP:PORT; not needed for a member
@@ -75,6 +77,10 @@ struct CloudPost {
   force       @5 :Bool;
   skipInstall @6 :Bool;                   # upgrade
   replaces    @7 :Text;                   # the plan of add: as if this member were removed
+  keepDisks   @8 :Bool;                   # remove, and the plan of add: a new server takes over the member's OSDs
+  service     @9 :Text;                   # add-service: ceph, cephfs or ovn
+  pool       @10 :Text;                   # set-pool
+  deviceClass @11 :Text;
 }
 
 # ---- replies
@@ -98,6 +104,8 @@ struct Cloud {
   cephUsed   @5 :UInt64;
   members    @6 :List(Member);
   problems   @7 :List(Text);
+  recovery   @8 :Recovery;
+  struct Recovery { copies @0 :UInt64; pending @1 :UInt64; bytesPerSecond @2 :UInt64; }   # copies of Ceph's objects
   struct Member {
     name     @0 :Text;
     address  @1 :Text;
@@ -105,6 +113,7 @@ struct Cloud {
     services @3 :List(Text);
     disks    @4 :List(Disk);
     versions @5 :List(Json.KeyValue) $Json.map;
+    serviceProblems @6 :List(Json.KeyValue) $Json.map;   # by service
   }
   struct Disk {
     path   @0 :Text;                      # a path that leads to it now, if it is present
@@ -113,6 +122,12 @@ struct Cloud {
     device @3 :Text;                      # the kernel's name, such as /dev/sdb; empty: its label was not found
     serial @4 :Text;
     problem @5 :Text;                     # why it has failed
+    deviceClass @6 :Text;
+    encrypted @7 :Bool;
+    size   @8 :UInt64;                    # 0: unknown
+    used   @9 :UInt64;
+    smart @10 :Text;                      # passed or failing; empty: unknown
+    wear  @11 :Int32 = -1;                # percent of an SSD's endurance; -1: unknown
   }
 }
 
@@ -156,6 +171,11 @@ struct CloudSpec {
   stoppedInstances @13 :List(Text);       # by the shutdown, as PROJECT/NAME
   healingThreshold @14 :Text;             # before the shutdown
   hadNoout    @15 :Bool;                  # the same
+  adding      @16 :Text;                  # the service that is being added
+  upgrading   @17 :Bool;                  # the services are being restarted for an upgrade
+  upgradeSetsNoout @18 :Bool;
+  recoveries  @19 :UInt32;                # how often the monitors and databases were rebuilt from one member
+  loweredPools @20 :List(Text);           # OSD pools whose min_size a recovery has lowered from 2 to 1
   struct Origin {
     # What an undo restores.
     wasClustered @0 :Bool;
@@ -193,6 +213,10 @@ struct CloudMember {
   controlRestarts @18 :UInt32;
   diskRestarts   @19 :UInt32;
   revision       @20 :UInt32;
+  held           @21 :Bool;               # a recovery has stopped its monitor and databases
+  inherits       @22 :Bool;               # it founds them again from the data of its last term
+  rebootFrom     @23 :Text;               # it reboots while it has this boot ID
+  keepsDisks     @24 :Bool;               # after its removal, its OSDs wait for a new server
   struct Disk {
     enum State { creating @0; active @1; draining @2; removed @3; }
     uuid     @0 :Text;
@@ -200,6 +224,8 @@ struct CloudMember {
     identity @2 :Text;
     wipe     @3 :Bool;
     state    @4 :State;
+    encrypt  @5 :Bool;
+    deviceClass @6 :Text;
   }
 }
 
@@ -215,9 +241,15 @@ struct CloudMemberStatus {
   controlRestarts @8 :UInt32;
   diskRestarts    @9 :UInt32;
   lacksOnlyDisks @10 :Bool;               # all else runs, and `problem` is that of a failed disk
+  services       @11 :List(Json.KeyValue) $Json.map;   # the problems by service; older releases have only `problem`
+  bootId         @12 :Text;
+  storeVersion   @13 :UInt64;             # while it is held: higher is newer; 0: it has no usable data
+  recoveries     @14 :UInt32;
+  databaseServer @15 :Text;               # the version of the ovsdb-server that runs
   struct Osd {
     uuid @0 :Text; number @1 :Int32; device @2 :Text; serial @3 :Text;
     problem @4 :Text;                     # the disk has failed: it is missing, or its OSD keeps exiting
+    smart @5 :Text; wear @6 :Int32 = -1;
   }
 }
 
@@ -227,5 +259,6 @@ struct CloudJob {
   members   @2 :List(UInt32);             # that it works on
   done      @3 :List(Text);               # the ids of its completed steps
   disks     @4 :List(CloudMember.Disk);   # that it adds or removes
-  isLost    @5 :Bool;                     # the member that it removes is offline
+  isLost    @5 :Bool;                     # the member that it removes is offline, or the quorum that it recovers is lost
+  planned   @6 :List(CloudMember);        # add-service: the disks and interfaces of each member
 }

@@ -197,6 +197,7 @@ struct InstanceArrival {
   lastUsedAt @3 :Int64;
   shared @4 :Bool;   # the volumes are on a shared pool, and are taken instead of received
   disks @5 :List(Text);   # devices whose custom volumes are sent with the running VM
+  handedOver @6 :List(Text);   # shared pools: the running VM keeps its disks on these
 }
 struct InstanceTakeover { name @0 :Text; stopped @1 :Bool; }   # stopped: it is not started, even if it was running
 

@@ -62,6 +62,7 @@ struct MemberReply {
   inventory @6 :Cloud.CloudInventory;
   pools     @7 :List(Text);
   exitStatus @8 :Int32 = -1;
+  address   @9 :Text;                           # for those streams; empty: the member's usual one
 }
 
 struct MemberCall {

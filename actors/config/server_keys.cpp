@@ -5,6 +5,7 @@
 #include "messages/try.hpp"
 #include "net/bgp/bgp.hpp"
 #include "net/ovsdb/server_address.hpp"
+#include "net/rates.hpp"
 #include "runtime/base/certificate.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/listen_address.hpp"
@@ -54,6 +55,12 @@ constexpr value_form one_listener{.json_type = "string",
                                   .words = "one IP:PORT",
                                   .accept = [](std::string_view v) { return v.find(',') == v.npos; },
                                   .parse = check_listeners};
+constexpr value_form member_listener{"string", "one IP or IP:PORT of this host", [](std::string_view v) {
+                                       auto all = parse_listen_addresses(v, default_https_port);
+                                       return all && all->size() == 1 && !all->front().is_wildcard();
+                                     }};
+constexpr value_form migration_rate{"string", "a rate of at least 1Mbit, like 2Gbit",
+                                    [](std::string_view v) { return parse_bits(v).value_or(0) >= 1'000'000; }};
 constexpr value_form scope_list{"string", "space-separated scopes, including openid and email", is_scope_list};
 constexpr value_form secret_text{"string", "at most 1024 bytes", [](std::string_view v) { return v.size() <= 1024; },
                                  true};
@@ -110,8 +117,10 @@ constexpr config_key server_rows[] = {
     {"acme.provider.resolvers", ascii, "", "Comma-separated DNS servers at which lego checks its records"},
     {"backups.compression_algorithm", forms::compression, "gzip",
      "Compression of backups: none, gzip, bzip2, lzma, xz or zstd, optionally with a level as in zstd-19"},
+    {"cloud.osd_memory", forms::size, "", "Memory for each of the cloud's OSDs, which instances cannot reserve; empty: none"},
     {"cloud.replace_after", forms::range<1, 86400>, "600",
      "Seconds until the Ceph monitor and the OVN databases of an offline member move to another member"},
+    {"cluster.evacuate_on_shutdown", forms::boolean, "false", "Evacuate a member when its host shuts down, and restore it at its next start"},
     {"cluster.failover_reserve", forms::boolean, "false",
      "Refuse instances and limits that would not fit after the loss of the largest member"},
     {"cluster.healing_threshold", forms::range<0, 86400>, "0",
@@ -123,6 +132,9 @@ constexpr config_key server_rows[] = {
     {"cluster.join_token_expiry", forms::span, "3H", "Lifetime of a cluster join token"},
     {"cluster.max_standby", forms::range<0, 5>, "2", "Number of members that are shown as standby voters"},
     {"cluster.max_voters", voter_count, "3", "Number of voters in the database's quorum"},
+    {"cluster.migration_address", member_listener, "", "Address at which this member receives instances and volumes from the others; empty: cluster.https_address",
+     {.per_member = true}},
+    {"cluster.migration_bandwidth", migration_rate, "", "Limit of each live migration between members; empty: none"},
     {"cluster.offline_threshold", forms::range<2, 86400>, "20",
      "Seconds without a heartbeat until a member counts as offline"},
     {"cluster.overcommit.cpu", overcommit_ratio, "",
@@ -173,6 +185,7 @@ constexpr config_key server_rows[] = {
     {"images.default_architecture", ascii, "", "Architecture of remote images whose alias has none; empty: the host's"},
     {"images.remote_cache_expiry", forms::range<0, 36500>, "10",
      "Days until an unused cached image is deleted; 0: never"},
+    {"instances.migration.stateful", forms::boolean, "false", "New VMs get migration.stateful=true, unless they or their profiles set that key"},
     {"loki.api.ca_cert", pem_certificate, "", "CA of the Loki server, in PEM; empty: the host's"},
     {"loki.api.url", ascii, "", "URL of the Loki server, without /loki/api/v1/push; empty: no events are sent"},
     {"loki.auth.password", secret_text, "", "Password for Loki", {.secret = true}},

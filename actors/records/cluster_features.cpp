@@ -4,6 +4,7 @@
 #include "actors/records/member_parts.hpp"
 #include "messages/config_key.hpp"
 #include "messages/job.capnp.h"
+#include "messages/placement.capnp.h"
 #include "messages/resource_kinds.hpp"
 #include "messages/sink.capnp.h"
 #include "persist/tables.hpp"
@@ -114,6 +115,11 @@ constexpr cluster_feature cluster_features[] = {
     {18, "A key backups.*", table::instances, has_backup_keys<schema::InstanceSpec>},
     {18, "A key backups.*", table::profiles, has_backup_keys<schema::ProfileSpec>},
     {18, "A key backups.*", table::custom_volumes, has_backup_keys<schema::VolumeSpec>},
+    {handover_format, "This server key", table::config,
+     [](auto& one) {
+       return matches_key("cloud.osd_memory cluster.evacuate_on_shutdown cluster.migration_bandwidth instances.",
+                          one.key);
+     }},
     {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
 
@@ -143,6 +149,9 @@ outcome<void> check_known_to_all(const snapshot& records, const batch& what) {
         out.push_back({kind.since_format, kind.title, *table_named(kind.table), [](auto&) { return true; }});
     for (const auto* jobs : {"backup_jobs", "replication_jobs"})
       out.push_back({18, "This key of a job", *table_named(jobs), has_job_keys_of_18});
+    out.push_back({handover_format, "The scope of a placement group", *table_named("placement_groups"), [](auto& one) {
+                     return config_in(message<schema::PlacementGroup>::from_bytes(*one.value)).contains("scope");
+                   }});
     return out;
   }();
   for (auto& one : what.writes)

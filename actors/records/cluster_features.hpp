@@ -12,4 +12,8 @@ outcome<void> check_known_to_all(const snapshot& records, const batch& what);
 /// True for a server without a cluster.
 bool all_members_have_format(const snapshot& records, uint32_t format);
 
+/// Disks that two members have during a live migration, readers and backup files on other members, and the repairs of a
+/// cloud.
+inline constexpr uint32_t handover_format = 19;
+
 } // namespace troupe

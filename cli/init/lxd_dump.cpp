@@ -27,7 +27,6 @@ constexpr const char* lxd_server_keys[] = {
     "core.storage_buckets_address",
     "core.syslog_socket",
     "core.trust_password",
-    "instances.migration.stateful",
     "instances.nic.host_name",
     "instances.placement.scriptlet",
     "loki.api.ca_cert",

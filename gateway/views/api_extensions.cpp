@@ -337,6 +337,7 @@ constexpr std::string_view extension_names[] = {
     "projects_limits_disk_pool",
     "instance_nic_bridged_port_isolation",
     "migration_stateful",
+    "instances_migration_stateful",
     "server_trusted_proxy",
     "init_preseed",
     "init_preseed_storage_volumes",
@@ -425,6 +426,7 @@ constexpr std::string_view extension_names[] = {
     "troupe_trash",            // ours: see docs/how-to/trash.md
     "troupe_backup_proof",     // ours: see docs/how-to/backup-jobs.md
     "troupe_what_if",          // ours: see docs/how-to/high-availability.md
+    "troupe_cloud_repair",     // ours: see docs/how-to/cloud-repair.md
     "troupe_documents",        // ours: see docs/how-to/apply.md
     "troupe_overview",         // ours: see docs/reference/metrics.md
     "troupe_usage_history",    // ours: see docs/reference/metrics.md
