@@ -84,6 +84,9 @@ struct volume_request {
   std::string snapshot = {};          // the name that users know it by
   std::optional<volume_id> base = {}; // `begin_volume`: it starts with the files of this volume
   const cancel_token* stop = nullptr; // `clone_volume`: ends a copy of the files
+  /// `begin_volume` on a shared pool: it has the very disk of that holder's volume of the same name. Such twins exist
+  /// during a live migration, and the disk goes with the last of them.
+  std::string disk_holder = {};
 };
 
 /// A volume that is being filled. It is invisible until it is published, and is deleted if this object ends first.
@@ -157,6 +160,15 @@ public:
   /// Before another member takes the volume over: writes what this host has cached of it, and detaches it. It stays
   /// this member's, and can be used again. Only where the pool is `shared`.
   virtual outcome<void> release_volume(const volume_id&) { return {}; }
+  /// For reading a volume that nothing writes, and that the first of these holders has. Only where the pool is
+  /// `shared`.
+  virtual outcome<root_mount> use_from(const std::vector<std::string>& /*holders*/, const volume_id&) {
+    return fail(fault::unsupported, "The storage pool is not shared");
+  }
+  /// Destroys the volume of `holder` if that of `keeper` has the same disk. See `volume_request::disk_holder`.
+  virtual outcome<void> destroy_twin(const std::string& /*holder*/, const std::string& /*keeper*/, const volume_id&) {
+    return {};
+  }
   /// What the volume may hold, in bytes; 0: no limit. fault::unsupported where the driver cannot. Of what is a
   /// disk: how large it is, which every driver can, and which only grows (fault::invalid); 0: it stays.
   virtual outcome<void> limit_volume(const volume_id& id, uint64_t bytes);

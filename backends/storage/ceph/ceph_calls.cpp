@@ -6,6 +6,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 
 namespace troupe {
 namespace {
@@ -62,6 +63,10 @@ nlohmann::json ceph_calls::addressed(const char* call, nlohmann::json request) c
 
 outcome<nlohmann::json> ceph_calls::call_worker(const char* call, nlohmann::json request, const std::string& what,
                                                 int lock, std::chrono::seconds deadline) {
+  // A worker reads the monitors' addresses only when it connects.
+  std::error_code missing;
+  auto written = std::filesystem::last_write_time("/etc/ceph/" + site().cluster + ".conf", missing);
+  if (auto stamp = written.time_since_epoch().count(); config_stamp_.exchange(stamp) != stamp) disconnect();
   return value_in(workers_.call(addressed(call, std::move(request)), lock, deadline), what);
 }
 

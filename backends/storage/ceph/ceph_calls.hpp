@@ -70,6 +70,7 @@ private:
   const pool_place place_;
   worker_pool workers_;
   std::atomic<bool> was_interrupted_ = false;
+  std::atomic<int64_t> config_stamp_ = 0;
   mutable std::mutex mutex_;
   config_map config_;
 };

@@ -134,6 +134,17 @@ outcome<attached_part> ceph_store::attach(const std::string& handle) {
   return attached;
 }
 
+// Readers of the image itself would pass its exclusive lock around, and could not replay a journal.
+outcome<attached_part> ceph_store::attach_copy(const std::string& handle) {
+  auto part = TRY(require_part(handle));
+  std::shared_lock naming{naming_};
+  return attachments_->attach_copy(handle, part.image, [&](const std::string& name) -> outcome<std::string> {
+    part.is_snapshot = true;
+    part.snapshot = TRY(calls_->change("snapshot", {{"id", part.image}, {"to", name}}, "Cannot take an RBD snapshot"));
+    return TRY(calls_->change("clone", new_image(part.address(), name), "Cannot clone an RBD snapshot"));
+  });
+}
+
 outcome<uint64_t> ceph_store::size_of(const std::string& handle) {
   auto part = TRY(require_part(handle));
   auto image = TRY(describe(part.address()));

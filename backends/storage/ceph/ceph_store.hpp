@@ -8,7 +8,7 @@ namespace troupe {
 
 /// Parts are RBD images and their snapshots. The pool's calls are in ceph_pool.cpp, those of parts in ceph_parts.cpp,
 /// and those of a takeover in ceph_takeover.cpp.
-class ceph_store final : public part_store, private shared_volumes {
+class ceph_store final : public part_store, private shared_parts {
 public:
   ceph_store(pool_place place, const config_map& config, const rbd_mapper& mapper);
   store_abilities abilities() const override;
@@ -25,7 +25,7 @@ public:
   outcome<void> grow(const config_map&) override { return {}; }
   outcome<pool_space> space() override;
   pool_health check() override;
-  const shared_volumes* shared() const override { return this; }
+  shared_parts* shared() override { return this; }
 
   bool needs_block(const config_map&) const override { return true; }
   bool has(const std::string& handle) const override;
@@ -64,6 +64,14 @@ private:
 
   outcome<void> check_takeover(const std::vector<std::string>& holders, const volume_id& id) const override;
   outcome<void> take_over(const std::vector<std::string>& holders, const volume_id& id) const override;
+  outcome<volume_entry> entry_at(const std::vector<std::string>& holders, const volume_id& id) const override {
+    return catalog_->entry_at(holders, id);
+  }
+  outcome<attached_part> attach_copy(const std::string& handle) override;
+  outcome<std::optional<volume_id>> take_twin(const std::string& holder, const std::string& keeper,
+                                              const volume_id& id) override {
+    return catalog_->take_twin(holder, keeper, id);
+  }
 
   outcome<config_map> with_site(config_map config) const;
   outcome<void> create_osd_pool();

@@ -1,5 +1,6 @@
 #include "backends/storage/ceph/rados_catalog.hpp"
 
+#include "backends/storage/managed/catalog_index.hpp"
 #include "messages/try.hpp"
 
 namespace troupe {
@@ -121,8 +122,8 @@ outcome<bool> rados_catalog::drop_reference(const volume_entry& entry, const std
   return TRY(calls_->scan(references_of(handle))).empty();
 }
 
-outcome<bool> rados_catalog::holds(const std::string& handle) const {
-  return !TRY(calls_->scan(references_of(handle) + calls_->holder() + '/')).empty();
+outcome<bool> rados_catalog::holds(const std::string& handle, const std::string& holder) const {
+  return !TRY(calls_->scan(references_of(handle) + holder + '/')).empty();
 }
 
 // Any reference will do, but each may go meanwhile: a new volume shares its parts with its entry in the trash.
@@ -161,6 +162,28 @@ outcome<std::optional<volume_entry>> rados_catalog::take_over(const std::vector<
     if (moved) rados_labels{calls_}.move(place_in(holder, id), place_in(self, id));
     if (!moved && moved.error().code != fault::precondition) return tl::unexpected{moved.error()};
   }
+}
+
+outcome<volume_entry> rados_catalog::entry_at(const std::vector<std::string>& holders, const volume_id& id) const {
+  auto [own, holder, text] = TRY(find_copies(*calls_, holders, id));
+  if (own.empty() && text.empty())
+    return fail(fault::not_found, "The storage volume " + id.name + " is not in the OSD pool " + calls_->site().pool);
+  return entry_in(entry_key(holder, id), text.empty() ? own : text);
+}
+
+outcome<std::optional<volume_id>> rados_catalog::take_twin(const std::string& holder, const std::string& keeper,
+                                                           const volume_id& id) const {
+  auto self = calls_->holder(), theirs = entry_key(holder, id), kept = entry_key(keeper, id);
+  auto found = TRY(calls_->values_of({theirs, kept}));
+  auto twin = parse_entry(found[theirs]), other = parse_entry(found[kept]);
+  if (holder == keeper || !twin || !other || twin->disk.empty() || twin->disk != other->disk) return std::nullopt;
+  volume_id hidden{hidden_kind, twin->key};
+  config_map keys{{theirs, ""}, {entry_key(self, hidden), found[theirs]}};
+  set_references(keys, holder, found[theirs], "");
+  set_references(keys, self, found[theirs], "1");
+  TRY(calls_->set({{place_in(holder, id), ""}}, {}, labels_object));
+  TRY(calls_->set(keys, found));
+  return hidden;
 }
 
 } // namespace troupe

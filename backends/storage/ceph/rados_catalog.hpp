@@ -26,14 +26,19 @@ public:
 
   // The calls below are thread-safe, and leave the entries that were last read as they are.
 
-  /// Whether one of this member's volumes has the part.
-  outcome<bool> holds(const std::string& handle) const;
+  /// Whether one of this member's volumes has the part, or one of that holder's.
+  outcome<bool> holds(const std::string& handle) const { return holds(handle, calls_->holder()); }
+  outcome<bool> holds(const std::string& handle, const std::string& holder) const;
   /// As `ceph_calls::set`, but `precondition` also unless this member holds the part at that moment.
   outcome<void> set_while_holding(const std::string& handle, const config_map& keys, const config_map& expected) const;
   /// As in `shared_volumes`.
   outcome<void> check_takeover(const std::vector<std::string>& holders, const volume_id& id) const;
   /// Returns the volume's entry; nullopt if none of the members has the volume any more.
   outcome<std::optional<volume_entry>> take_over(const std::vector<std::string>& holders, const volume_id& id) const;
+  /// As in `shared_parts`.
+  outcome<volume_entry> entry_at(const std::vector<std::string>& holders, const volume_id& id) const;
+  outcome<std::optional<volume_id>> take_twin(const std::string& holder, const std::string& keeper,
+                                              const volume_id& id) const;
 
 private:
   /// Replaces the texts of these entries; an empty one erases its entry.

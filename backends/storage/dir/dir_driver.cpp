@@ -224,7 +224,11 @@ outcome<new_volume_ptr> dir_driver::begin_volume(const volume_id& id, const volu
   auto staged = TRY(layout_.stage());
   TRY(make_directory(staged.path, id));
   if (request.base) TRY(copy_files(TRY(use(*request.base)), staged.path, nested_subvolumes::flatten));
-  return staged_directory(std::move(staged), id, [this, id](auto made) { return publish(std::move(made), id); });
+  return staged_directory(std::move(staged), id,
+                          [this, id, holder = request.disk_holder](staged_volume made) -> outcome<void> {
+                            if (!holder.empty()) TRY(shared_.value().link_disk(holder, id, made));
+                            return publish(std::move(made), id);
+                          });
 }
 
 namespace {
@@ -464,6 +468,14 @@ pool_health dir_driver::check() {
 outcome<void> dir_driver::release_volume(const volume_id& id) {
   auto root = TRY(open_directory(layout_.path(id)));
   return syncfs(root.get()) == 0 ? outcome<void>{} : fail_errno(errno, "Cannot sync " + layout_.path(id));
+}
+
+outcome<root_mount> dir_driver::use_from(const std::vector<std::string>& holders, const volume_id& id) {
+  return shared_.value().use_from(holders, id);
+}
+
+outcome<void> dir_driver::destroy_twin(const std::string& holder, const std::string& keeper, const volume_id& id) {
+  return shared_.value().destroy_twin(holder, keeper, id);
 }
 
 volume_labels dir_driver::labels() const { return volume_labels{layout_.labels()}; }

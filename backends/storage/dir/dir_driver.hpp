@@ -50,6 +50,8 @@ public:
   const shared_volumes* shared() const override { return shared_ ? &*shared_ : nullptr; }
   volume_labels labels() const override;
   outcome<void> release_volume(const volume_id& id) override;
+  outcome<root_mount> use_from(const std::vector<std::string>& holders, const volume_id& id) override;
+  outcome<void> destroy_twin(const std::string& holder, const std::string& keeper, const volume_id& id) override;
   outcome<config_map> judge_change(const config_map& now, config_map wanted) const override;
   outcome<void> grow(const config_map& config) override;
   outcome<root_mount> flatten(const volume_id& id) override;

@@ -1,8 +1,16 @@
 #include "backends/storage/dir/shared_folder.hpp"
 
+#include "backends/host/replace_file.hpp"
+#include "backends/storage/mounts.hpp"
+#include "backends/storage/pool_volumes.hpp"
+#include "backends/storage/root_disk.hpp"
+#include "backends/storage/volume_labels.hpp"
+#include "messages/try.hpp"
+
 #include <cerrno>
 #include <cstdio>
 #include <sys/stat.h>
+#include <unistd.h>
 
 namespace troupe {
 namespace {
@@ -61,6 +69,31 @@ outcome<void> shared_folder::take_over(const std::vector<std::string>& holders, 
     return fail_errno(errno, "Cannot take over the storage volume " + (*theirs)->path(id));
   move_label(**theirs, own_, id);
   return (*theirs)->sync(id).and_then([&] { return own_.sync(id); });
+}
+
+outcome<root_mount> shared_folder::use_from(const std::vector<std::string>& holders, const volume_id& id) const {
+  return lend_directory(TRY(find(holders, id)).value_or(own_), id);
+}
+
+outcome<void> shared_folder::link_disk(const std::string& holder, const volume_id& id,
+                                       const staged_volume& staged) const {
+  auto disk = TRY(use_from({holder}, id)).disk;
+  auto directory = own_.incomplete() + staged.path.substr(staged.path.rfind('/'));
+  if (::link(disk.c_str(), (directory + '/' + root_disk_name).c_str()) != 0)
+    return fail_errno(errno, "Cannot create a hard link to " + disk);
+  return sync_folder(directory);
+}
+
+outcome<void> shared_folder::destroy_twin(const std::string& holder, const std::string& keeper,
+                                          const volume_id& id) const {
+  pool_layout theirs{pool_, source_ + '/' + holder}, kept{pool_, source_ + '/' + keeper};
+  auto disk_in = [&](const pool_layout& layout) { return layout.path(id) + '/' + root_disk_name; };
+  if (holder == keeper || !is_same_file(disk_in(theirs), disk_in(kept))) return {};
+  auto discarded = TRY(own_.stage());
+  if (::rename(theirs.path(id).c_str(), discarded.path.c_str()) != 0)
+    return fail_errno(errno, "Cannot remove " + theirs.path(id));
+  volume_labels{theirs.labels()}.remove(id);
+  return theirs.sync(id);
 }
 
 } // namespace troupe

@@ -33,6 +33,11 @@ public:
   const std::string& own_directory() const { return own_.directory(); }
   outcome<void> check_takeover(const std::vector<std::string>& holders, const volume_id& id) const override;
   outcome<void> take_over(const std::vector<std::string>& holders, const volume_id& id) const override;
+  /// These two are those of `storage_driver`.
+  outcome<root_mount> use_from(const std::vector<std::string>& holders, const volume_id& id) const;
+  outcome<void> destroy_twin(const std::string& holder, const std::string& keeper, const volume_id& id) const;
+  /// Gives a staged volume a hard link to the disk of that holder's volume.
+  outcome<void> link_disk(const std::string& holder, const volume_id& id, const staged_volume& staged) const;
 
 private:
   /// nullopt: none has it.

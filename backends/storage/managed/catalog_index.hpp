@@ -90,6 +90,8 @@ public:
   /// Whether volumes were hidden or renamed since the last `take_misnamed`, or a hidden one was held then.
   bool has_work() const;
   std::vector<held_volume> all() const;
+  /// Reads an entry of a shared catalog again.
+  outcome<void> catch_up(const volume_id& id);
 
 private:
   using volume_ptr = std::shared_ptr<managed_volume>;
@@ -104,7 +106,6 @@ private:
   void drop(const volume_ptr& volume);
   void adopt(const volume_id& id, std::optional<volume_entry> stored);
   outcome<void> catch_up();
-  outcome<void> catch_up(const volume_id& id);
 
   const std::string pool_;
   const std::shared_ptr<catalog> catalog_;

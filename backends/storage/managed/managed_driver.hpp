@@ -45,6 +45,8 @@ public:
   outcome<root_mount> use(const volume_id& id) override;
   outcome<root_mount> use_copy(const volume_id& id) override;
   outcome<void> release_volume(const volume_id& id) override;
+  outcome<root_mount> use_from(const std::vector<std::string>& holders, const volume_id& id) override;
+  outcome<void> destroy_twin(const std::string& holder, const std::string& keeper, const volume_id& id) override;
   outcome<void> limit_volume(const volume_id& id, uint64_t bytes) override;
   outcome<void> configure_volume(const volume_id& id, const config_map& options) override;
   outcome<std::string> delegate_volume(const volume_id& id) override;

@@ -48,6 +48,8 @@ using managed_pool_ptr = std::shared_ptr<managed_pool>;
 /// Attaches and mounts the volume until the last copy of the result is destroyed. A rename or a deletion does not
 /// disturb its users.
 outcome<root_mount> use_volume(const managed_pool_ptr& pool, const held_volume& volume);
+/// The same for reading a custom volume of another member.
+outcome<root_mount> use_foreign_volume(const managed_pool_ptr& pool, volume_entry entry);
 /// These two need the volume's lock `attaching`.
 outcome<root_mount> attach_volume(managed_pool& pool, const held_volume& volume);
 void detach_volume(managed_pool& pool, managed_volume& volume);

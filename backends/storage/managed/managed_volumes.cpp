@@ -174,6 +174,16 @@ outcome<void> managed_driver::release_volume(const volume_id& id) {
   return {};
 }
 
+outcome<root_mount> managed_driver::use_from(const std::vector<std::string>& holders, const volume_id& id) {
+  TRY(pool_->index.require_loaded());
+  return use_foreign_volume(pool_, TRY(pool_->store->shared()->entry_at(holders, id)));
+}
+
+outcome<void> managed_driver::destroy_twin(const std::string& holder, const std::string& keeper, const volume_id& id) {
+  auto taken = TRY(pool_->store->shared()->take_twin(holder, keeper, id));
+  return taken ? pool_->index.catch_up(*taken) : outcome<void>{};
+}
+
 outcome<void> managed_driver::limit_volume(const volume_id& id, uint64_t bytes) {
   auto volume = TRY(pool_->index.require(id));
   auto entry = pool_->index.entry_of(volume);
@@ -208,6 +218,7 @@ outcome<void> managed_driver::configure_volume(const volume_id& id, const config
 
 // The dataset first gets its final name, which programs in the container may store.
 outcome<std::string> managed_driver::delegate_volume(const volume_id& id) {
+  if (pool_->store->shared()) return {}; // the volume may be another member's
   auto volume = TRY(pool_->index.require(id));
   auto entry = pool_->index.entry_of(volume);
   if (!is_true(get(entry.options, "zfs.delegate"))) return {};

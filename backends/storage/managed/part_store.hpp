@@ -46,6 +46,7 @@ struct attached_part {
   unique_fd device = {};
   std::string view = {};                // a temporary object of the store that shows the part
   std::shared_ptr<void> name_lock = {}; // keeps a dataset from being renamed until it is mounted
+  std::string record = {};              // the key by which a shared store knows the attachment
 };
 
 enum class usage_of : uint8_t {
@@ -63,6 +64,21 @@ struct store_abilities {
 };
 
 using handle_test = std::function<bool(const std::string& handle)>;
+
+/// A store that all members of a cluster reach.
+class shared_parts : public shared_volumes {
+public:
+  /// The entry of the first of `holders` that has the volume.
+  virtual outcome<volume_entry> entry_at(const std::vector<std::string>& holders, const volume_id& id) const = 0;
+  /// Attaches a private copy of another member's part, which all readers on this host share.
+  virtual outcome<attached_part> attach_copy(const std::string& handle) = 0;
+  /// Moves the twin (storage_driver::destroy_twin) into this member's trash, and returns its name there.
+  virtual outcome<std::optional<volume_id>> take_twin(const std::string& holder, const std::string& keeper,
+                                                      const volume_id& id) = 0;
+
+protected:
+  ~shared_parts() = default;
+};
 
 /// The backend of a managed pool: LVM, ZFS or Ceph. It keeps no record of volumes. Calls block, and come from several
 /// threads. The calls that concern the pool are those of `storage_driver`; `catalog` is the directory on which the
@@ -124,7 +140,7 @@ public:
   /// Removes what `detach` could not.
   virtual void tidy() {}
   /// How a volume of another member gets into this one's catalog. Null: no other member reaches the pool.
-  virtual const shared_volumes* shared() const { return nullptr; }
+  virtual shared_parts* shared() { return nullptr; }
   virtual std::unique_ptr<volume_streams> make_streams(const std::shared_ptr<managed_pool>& pool);
 
   // The takeover of a pool from LXD. By default, it is refused.

@@ -99,6 +99,7 @@ public:
 
   const std::string& directory() const override { return directory_; }
   const held_volume& staged() const { return staged_; }
+  void share_disk(std::string handle) { shared_disk_ = std::move(handle); }
 
   outcome<unique_fd> create_disk(uint64_t bytes) override {
     auto entry = pool_->index.entry_of(staged_);
@@ -126,6 +127,7 @@ public:
     auto entry = pool_->index.entry_of(staged_);
     entry.key = make_uuid_v4();
     entry.others.clear(); // they go with the hidden entry
+    if (!shared_disk_.empty()) entry.disk = shared_disk_;
     auto added = pool_->index.add(id_, std::move(entry));
     staged_.reset();
     if (!added && added.error().code == fault::already_exists && pool_->index.is_made(id_).value_or(false)) return {};
@@ -157,7 +159,7 @@ private:
   const managed_pool_ptr pool_;
   const volume_id id_;
   held_volume staged_;
-  std::string directory_;
+  std::string directory_, shared_disk_;
 };
 using staged_ptr = std::unique_ptr<new_managed_volume>;
 
@@ -177,6 +179,8 @@ outcome<staged_ptr> begin_empty(const managed_pool_ptr& pool, const volume_id& i
                   "A volume with " + entry.file_system + " needs a size of at least " + size_text(least));
   }
   auto volume = std::make_unique<new_managed_volume>(pool, id);
+  if (!request.disk_holder.empty())
+    volume->share_disk(TRY(pool->store->shared()->entry_at({request.disk_holder}, id)).disk);
   TRY(volume->start_empty(std::move(entry), id.kind != "disks"));
   return volume;
 }

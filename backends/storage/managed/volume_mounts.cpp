@@ -3,6 +3,8 @@
 #include "backends/storage/mounts.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <cerrno>
 #include <sys/stat.h>
@@ -103,13 +105,36 @@ outcome<root_mount> use_volume(const managed_pool_ptr& pool, const held_volume& 
                 auto unheld = held->shared_from_this(); // a deleted volume need not wait for the task below
                 bool was_last = --held->users == 0;
                 held.reset();
-                if (!was_last) return;
+                if (!was_last && !pool->store->shared()) return;
                 auto detach = [pool, unheld] {
                   std::lock_guard again{unheld->attaching};
-                  if (unheld->users == 0) detach_volume(*pool, *unheld);
+                  if (unheld->users == 0) return detach_volume(*pool, *unheld);
+                  // Its last writer may have left, and then other members can read it.
+                  if (pool->index.id_of(unheld).kind != "custom") return;
+                  if (auto flushed = flush_volume(*unheld); !flushed) pool->set_late_failure(flushed.error().message);
                 };
                 pool->place.aside ? pool->place.aside(detach) : detach();
               }};
+  return out;
+}
+
+outcome<root_mount> use_foreign_volume(const managed_pool_ptr& pool, volume_entry entry) {
+  auto volume = std::make_shared<managed_volume>();
+  auto& part = entry.disk.empty() ? volume->files : volume->disk;
+  part = TRY(pool->store->shared()->attach_copy(entry.disk.empty() ? entry.files : entry.disk));
+  volume->attached.emplace();
+  std::shared_ptr<const void> loan{volume.get(), [pool, volume](const void*) {
+                                     auto detach = [pool, volume] { detach_volume(*pool, *volume); };
+                                     pool->place.aside ? pool->place.aside(detach) : detach();
+                                   }};
+  entry.key = make_uuid_v4(); // each reader has its own mount point
+  entry.needs_uuid = entry.file_system == "btrfs" && open_path(part->source, O_RDONLY | O_EXCL);
+  if (entry.disk.empty())
+    volume->attached->path = volume->attached->folder = TRY(mount_files(*pool, volume, entry));
+  else
+    volume->attached->disk = part->source;
+  auto out = *volume->attached;
+  out.loan = std::move(loan);
   return out;
 }
 
