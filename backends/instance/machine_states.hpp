@@ -28,10 +28,12 @@ struct memory_progress {
 };
 
 struct send_options {
-  std::string root = "root";               // the device of the root disk
+  std::string root = "root";               // the device of the root disk; empty: the target has that very disk
   std::vector<disk_connection> disks = {}; // that the target has asked for
   std::function<void(const memory_progress&)> progress = {};
   std::function<void()> paused = {}; // the guest has just stopped running
+  bool shares_disks = false;         // once it is sent, only `unfreeze` resumes it, also after this process has died
+  uint64_t bandwidth = 0;            // bytes a second; 0: no limit
 };
 
 /// The move of a running VM to a volume of another pool, which has a copy of its files and a disk of the same size.
@@ -86,6 +88,9 @@ public:
     /// Called when its QEMU waits for the streams: they have to come from the sender now.
     std::function<outcome<void>(unique_fd disk, unique_fd memory, std::vector<disk_connection> more)> ready;
     std::set<std::string> received = {}; // devices whose volumes were created for it, and are to be filled
+    std::set<std::string> shared = {};   // devices whose very disks the source has open; "" is the root disk
+    /// Called when all has come. Fails unless the source is sure to stay paused.
+    std::function<outcome<void>()> await_source = {};
   };
   /// The next `start_arriving` of that machine is this one; without `ready`: none is on its way any more.
   virtual void expect(const std::string& key, arrival what) = 0;

@@ -41,14 +41,20 @@ outcome<void> sort_disk(const drive_plan& drive, const machine_layout& source, b
 } // namespace
 
 outcome<arriving_disks> sort_arriving_disks(const boot_plan& plan, const machine_layout& source,
-                                            const std::set<std::string>& received) {
+                                            const std::set<std::string>& received,
+                                            const std::set<std::string>& shared) {
   arriving_disks out{{"root"}, {}};
   for (auto& drive : plan.drives) {
     if (plan.root.disk.empty() ? drive.device == "root" : drive.file == plan.root.disk)
       out.copied.front() = drive.device;
+    else if (shared.contains(drive.device))
+      out.shared.insert(drive.device);
     else if (auto sorted = sort_disk(drive, source, received.contains(drive.device), out); !sorted)
       return fail(sorted.error().code, "Device \"" + drive.device + "\": " + sorted.error().message);
   }
+  if (!shared.contains("")) return out;
+  out.shared.insert(out.copied.front());
+  out.copied.erase(out.copied.begin());
   return out;
 }
 

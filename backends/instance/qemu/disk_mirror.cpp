@@ -29,12 +29,13 @@ tl::unexpected<error> mirror_failed() {
 
 std::string mirror_target(size_t number) { return std::string{target_prefix} + std::to_string(number); }
 
-outcome<void> start_mirror(machine& it, size_t number, const std::string& device) {
+outcome<void> start_mirror(machine& it, size_t number, const std::string& device, uint64_t bytes_per_second) {
   it.jobs->forget(mirror_job(number));
   json job{{"job-id", mirror_job(number)},
            {"device", drive_node(device)},
            {"target", mirror_target(number)},
            {"sync", "full"},
+           {"speed", bytes_per_second},
            {"copy-mode", "write-blocking"}}; // however much the guest writes, it comes to an end
   return only_success(it.qmp->call("blockdev-mirror", job));
 }

@@ -9,7 +9,7 @@ namespace troupe::qemu {
 
 std::string mirror_target(size_t number);
 /// Starts to copy the disk of that device. The caller has added the target node.
-outcome<void> start_mirror(machine& it, size_t number, const std::string& device);
+outcome<void> start_mirror(machine& it, size_t number, const std::string& device, uint64_t bytes_per_second = 0);
 /// Waits until the first `count` mirrors are complete. From then on each write of the guest goes to both disks.
 outcome<void> await_mirrors(machine& it, size_t count, const machine_states::moved_bytes& moved);
 /// For a paused VM: ends them, with everything written to their targets.

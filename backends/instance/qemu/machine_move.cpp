@@ -18,7 +18,8 @@ constexpr std::chrono::seconds connect_patience{30};
 
 std::string export_name(size_t number) { return number == 0 ? "root" : "disk" + std::to_string(number); }
 
-outcome<void> start_sending_disk(machine& it, size_t number, const std::string& device, const unique_fd& stream) {
+outcome<void> start_sending_disk(machine& it, size_t number, const std::string& device, const unique_fd& stream,
+                                 uint64_t bandwidth) {
   json far{{"driver", "nbd"},
            {"node-name", mirror_target(number)},
            {"server", {{"type", "fd"}, {"str", disk_stream}}},
@@ -26,8 +27,10 @@ outcome<void> start_sending_disk(machine& it, size_t number, const std::string& 
            {"discard", "unmap"}};
   TRY(it.qmp->call("getfd", {{"fdname", disk_stream}}, stream.get()));
   TRY(it.qmp->call("blockdev-add", far, -1, connect_patience));
-  return start_mirror(it, number, device);
+  return start_mirror(it, number, device, bandwidth);
 }
+
+size_t mirrors_of(const send_options& more) { return more.disks.size() + !more.root.empty(); }
 
 outcome<bool> pauses_before_sending(machine& it) {
   bool kvm = member_of(TRY(it.qmp->call("query-kvm")), "enabled") == true;
@@ -43,6 +46,7 @@ outcome<void> send_memory(machine& it, const unique_fd& memory, const machine_st
   auto paused = [&] { more.paused ? more.paused() : void(); };
   bool pauses_first = TRY(pauses_before_sending(it));
   TRY(prepare_migration(it, memory, migration_end::live_source));
+  if (more.bandwidth > 0) TRY(it.qmp->call("migrate-set-parameters", {{"max-bandwidth", more.bandwidth}}));
   downtime_limit limit;
   TRY(set_downtime_limit(it, limit));
   auto progress = [&](const memory_progress& now, bool is_last) {
@@ -53,7 +57,7 @@ outcome<void> send_memory(machine& it, const unique_fd& memory, const machine_st
   TRY(it.qmp->call("migrate", {{"uri", std::string{"fd:"} + memory_stream}}));
   TRY(await_migration(it, "pre-switchover", moved, progress));
   if (!pauses_first) paused();
-  TRY(finish_mirrors(it, 1 + more.disks.size()));
+  TRY(finish_mirrors(it, mirrors_of(more)));
   TRY(it.qmp->call("migrate-continue", {{"state", "pre-switchover"}}));
   return await_migration(it);
 }
@@ -71,6 +75,7 @@ outcome<void> serve_disks(machine& it, const unique_fd& listener, size_t count) 
 /// Returns a connection for each device, in the same order.
 outcome<std::vector<disk_connection>> export_disks(machine& it, const std::string& directory,
                                                    const std::vector<std::string>& devices) {
+  if (devices.empty()) return {};
   TRY(serve_disks(it, TRY(listen_in(directory, disk_stream)), devices.size()));
   std::vector<disk_connection> out;
   for (auto& device : devices) {
@@ -101,10 +106,11 @@ outcome<void> send_machine(machine& it, const unique_fd& disk, const unique_fd& 
                            const machine_states::moved_bytes& moved, const send_options& more) {
   clear_mirrors(it);
   auto send = [&]() -> outcome<void> {
-    TRY(start_sending_disk(it, 0, more.root, disk));
-    for (size_t i = 0; i < more.disks.size(); ++i)
-      TRY(start_sending_disk(it, i + 1, more.disks[i].device, more.disks[i].stream));
-    TRY(await_mirrors(it, 1 + more.disks.size(), moved));
+    size_t started = 0;
+    auto each = more.bandwidth / std::max<size_t>(mirrors_of(more), 1);
+    if (!more.root.empty()) TRY(start_sending_disk(it, started++, more.root, disk, each));
+    for (const auto& one : more.disks) TRY(start_sending_disk(it, started++, one.device, one.stream, each));
+    TRY(await_mirrors(it, started, moved));
     return send_memory(it, memory, moved, more);
   };
   auto sent = send();
@@ -120,11 +126,15 @@ outcome<void> receive_machine(machine& it, const std::string& directory, const m
                         disks.shared.empty() ? migration_end::plain : migration_end::sharing_target));
   TRY(it.qmp->call("migrate-incoming", {{"uri", std::string{"fd:"} + memory_stream}}));
   memory.theirs.reset();
-  auto root = std::move(streams.front().stream);
-  streams.erase(streams.begin());
+  unique_fd root;
+  if (!from.shared.contains("")) {
+    root = std::move(streams.front().stream);
+    streams.erase(streams.begin());
+  }
   TRY(from.ready(std::move(root), std::move(memory.ours), std::move(streams)));
   TRY(await_arrival(it));
-  return only_success(it.qmp->call("nbd-server-stop"));
+  if (!from.shared.empty()) TRY(from.await_source());
+  return disks.copied.empty() ? outcome<void>{} : only_success(it.qmp->call("nbd-server-stop"));
 }
 
 } // namespace troupe::qemu

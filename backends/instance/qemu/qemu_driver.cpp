@@ -198,6 +198,7 @@ outcome<void> driver::send(const std::string& key, unique_fd disk, unique_fd mem
       return fail_errno(errno, "Cannot start sending the virtual machine");
     auto sent = send_machine(m, disk, memory, moved, more);
     if (!sent) static_cast<void>(unfreeze(key));
+    if (sent && more.shares_disks && ::unlink(mark.c_str()) != 0) return fail_errno(errno, "Cannot remove " + mark);
     return sent;
   });
 }
@@ -211,7 +212,7 @@ outcome<boot_result> driver::start_arriving(const boot_plan& plan) {
   if (!what.ready) return fail(fault::not_found, "No incoming migration of the virtual machine is in progress");
   auto layout = parse_layout(what.description);
   if (!layout) return tl::unexpected{layout.error()};
-  auto disks = TRY(sort_arriving_disks(plan, *layout, what.received));
+  auto disks = TRY(sort_arriving_disks(plan, *layout, what.received, what.shared));
   origin from{*layout, [&](machine& m) { return receive_machine(m, directory_of(plan.key), what, disks); },
               disks.shared};
   return start_with(plan, &from);
