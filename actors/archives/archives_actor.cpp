@@ -4,6 +4,7 @@
 
 #include "actors/archives/hook_step.hpp"
 #include "actors/operations/operations.hpp"
+#include "actors/records/backup_locations.hpp"
 #include "actors/storage/backup_files.hpp"
 #include "backends/download_stream.hpp"
 #include "runtime/keyed_work.hpp"
@@ -22,7 +23,9 @@ struct archives_data {
 using archives_ptr = std::shared_ptr<archives_data>;
 
 outcome<step_done> forget(const services& with, const step_act& act, const progress_sink&, const cancel_token&) {
-  return forget_backup(with, act.step()).map([] { return step_done{}; });
+  return forget_backup(with, act.step()).map([&] {
+    return step_done{step_result{{{}, delete_left_file(with.db.read(), act.arg("file"))}}};
+  });
 }
 
 struct archive_act {

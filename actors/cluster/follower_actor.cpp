@@ -9,6 +9,7 @@
 #include "actors/networks/networks.hpp"
 #include "actors/networks/zone_contents.hpp"
 #include "actors/operations/helper_steps.hpp"
+#include "actors/records/backup_locations.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/network_records.hpp"
@@ -194,6 +195,17 @@ void follow_profiles(const follower_ptr& me, const snapshot& records, const std:
   }
 }
 
+void remove_deleted_backups(const follower_ptr& me, const snapshot& records) {
+  auto prefix = std::string{deleted_backup_prefix} + own_location(records) + '/';
+  for (const auto& key : keys_of(records, table::counters, prefix))
+    perform_steps(me->self, me->with, {{"backup.forget", {{"file", key.substr(prefix.size())}}}},
+                  [me, key](const outcome<void>& done) {
+                    if (!done)
+                      return log().warn("The file of a deleted backup is removed later: {}", done.error().message);
+                    propose_quietly(me->self, me->with, {{}, {erase(table::counters, key)}});
+                  });
+}
+
 // From then on it gets instances, and may get a vote.
 void complete_joining(const follower_ptr& me, const std::function<void()>& then) {
   auto plan = [](const snapshot& records) -> outcome<batch> {
@@ -224,6 +236,7 @@ void plan_jobs(const follower_ptr& me) {
       answer_waiting(me, one.first, one.second);
       then();
     });
+  if (has_changed(changed, {table::counters, table::members})) remove_deleted_backups(me, records);
   if (has_changed(changed, {table::profiles})) follow_profiles(me, records, changed);
   auto is_image_report = [](auto& one) {
     return one.first == table::reports && is_report_of(one.second, table::own_images);
@@ -270,6 +283,7 @@ void follow_standing(const follower_ptr& me) {
 bool is_followed(const write& what, bool elsewhere) {
   constexpr table always[] = {table::images, table::member_parts, table::config, table::cluster_facts};
   constexpr table of_others[] = {table::pools, table::networks, table::profiles, table::sinks};
+  if (what.where == table::counters && what.key.starts_with(deleted_backup_prefix)) return what.value.has_value();
   if (what.where == table::members) return true; // the peers of a fan
   if (concerns_networks(what.where, what.key)) return elsewhere || !is_network_dependent(what.where);
   if (what.where == table::reports) return is_report_of(what.key, table::own_images);

@@ -2,6 +2,7 @@
 
 #include "actors/cluster/addresses.hpp"
 #include "actors/cluster/membership.hpp"
+#include "actors/records/backup_locations.hpp"
 #include "actors/records/image_holders.hpp"
 #include "actors/records/job_records.hpp"
 #include "actors/records/leases.hpp"
@@ -85,6 +86,9 @@ outcome<void> check_orderly_removal(const snapshot& records, const member_facts&
   if (auto names = local_trash_at(records, member.location()); !names.empty())
     return fail(fault::in_use, "The trash on the member's local pools still has \"" + names.front() +
                                    "\"; restore or delete its entries first (troupe trash list --all-projects)");
+  if (auto left = backups_left_on(records, member.id); !left.empty())
+    return fail(fault::in_use,
+                "The member still stores the backup " + left.front().second + "; download and delete it first");
   auto stays = [&](const member_facts& other) {
     return other.id != member.id && other.online && other.state != member_state::LEAVING;
   };
@@ -206,6 +210,7 @@ outcome<batch> plan_member_removal(const snapshot& records, const header& head, 
   mark_roster(out, records);
   change_member(out, *member, [](schema::MemberSpec::Builder m) { m.setState(member_state::LEAVING); });
   out.writes.push_back({table::reports, not_leaving(member->location()).key, "true"});
+  forget_backups_left_on(out, records, member->id);
   if (!force || things_at(records, member->location()).empty()) return out;
   if (!member->online || is_shut_out(records, member->fingerprint)) TRY(check_survivors_have_moved(records, *member));
   if (is_shut_out(records, member->fingerprint)) {

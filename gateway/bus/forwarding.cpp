@@ -62,8 +62,11 @@ kj::Promise<void> run_here(const method_facts& method, const call_ptr& c) {
 
 kj::Promise<void> run_where_it_belongs(const method_facts& method, const call_ptr& c, bool is_caught_up) {
   auto records = c->with().db.read();
+  auto names = c->at.names;
+  if (method.name.ends_with(".exportBackup"))
+    names.push_back(text(c->context.getParams().get("backup").as<capnp::Text>()));
   routed_request asked{
-      method.same_as->method, method.same_as->pattern, c->at.names, *c->at.head, c->at.project(), c->at.target};
+      method.same_as->method, method.same_as->pattern, names, *c->at.head, c->at.project(), c->at.target};
   asked.measures =
       true; // the end of an operation is heard from its member, maybe before that has reported the new state
   if (method.name == "Operation.follow") asked.pattern = "/1.0/operations/{id}"; // the route is that of events

@@ -5,6 +5,7 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/job_kinds.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/records/backup_locations.hpp"
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/field_values.hpp"
 #include "actors/records/location.hpp"
@@ -90,6 +91,20 @@ outcome<member_id> to_volume_owner(const routing& it) {
     return this_member;
   return names[1] == "custom" ? owner_of_volume(it.records, it.request.project, names[0], names[2])
                               : owner_of_instance(it.records, it.request.project, names[2]);
+}
+
+outcome<member_id> to_instance_backup(const routing& it) {
+  const auto& names = it.request.names;
+  auto member =
+      member_with_backup(it.records, {table::backups, in_project(it.request.project, names[0]) + '/' + names[1]});
+  return member != 0 ? member : to_instance_owner(it);
+}
+
+outcome<member_id> to_volume_backup(const routing& it) {
+  const auto& names = it.request.names;
+  volume_place volume{home_of(it.records, it.request.project, feature::volumes), names[0], names[2]};
+  auto member = member_with_backup(it.records, {table::volume_backups, volume.key() + '/' + names[3]});
+  return member != 0 ? member : to_volume_owner(it);
 }
 
 outcome<member_id> to_new_volume(const routing& it) {
@@ -195,6 +210,8 @@ struct destination_row {
   outcome<member_id> (*find)(const routing&);
 };
 constexpr destination_row destination_rows[] = {
+    {"/1.0/instances/{name}/backups/{backup}/export", to_instance_backup},
+    {"/1.0/storage-pools/{name}/volumes/{type}/{volume}/backups/{backup}/export", to_volume_backup},
     {instance_pattern, to_instance_owner},
     {"/1.0/instances", to_new_instance},
     {volume_pattern, to_volume_owner},
