@@ -24,6 +24,7 @@ struct disk_volume {
   bool shared = false;                    // other VMs may write it at the same time
   bool idmapped = true;                   // false: it is mounted with the IDs that are on disk
   std::shared_ptr<const void> claim = {}; // while it is kept, no other instance changes those IDs
+  bool is_foreign = false;                // another member's, or a copy of that, which is only for reading
 };
 
 /// The volumes of an instance. They stay mounted as long as this object is kept.
@@ -34,7 +35,7 @@ struct instance_volumes {
   static std::string key_of(const config_map& disk) {
     std::string out;
     for (auto* option : {"pool", "ceph.cluster_name", "ceph.user_name", "source"}) out.append(get(disk, option)) += '/';
-    return out;
+    return disk.contains("pool") ? out.append(get(disk, "readonly")) : out; // a writer never gets a reader's copy
   }
   /// Null if the daemon does not attach the disk's source, or could not.
   const disk_volume* find(const config_map& disk) const {

@@ -95,10 +95,13 @@ outcome<host_now> change_host(services& with, host_change what) {
   auto user = TRY(volume_user_of(with, what.who.key, what.type, what.who.ids, what.to.config));
   if (auto lent = lend_disks(with, what.places.home, what.to.devices, volumes, &user); !lent && !what.repair)
     return tl::unexpected{lent.error()};
-  auto kept = volumes;
+  instance_volumes kept{volumes.root, {}};
+  for (const auto& [name, device] : what.to.devices)
+    if (const auto* volume = volumes.find(device)) kept.disks.emplace(instance_volumes::key_of(device), *volume);
   for (auto& from : what.from) // to tell what is there from what somebody has mounted inside
     static_cast<void>(lend_disks(with, what.places.home, from.devices, volumes));
   TRY(changer{with, what}.run());
+  TRY(sync_for_readers(with, what.to.devices, kept));
   return host_now{std::move(what.running), std::move(what.to.devices), std::move(kept)};
 }
 

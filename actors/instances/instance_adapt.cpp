@@ -121,6 +121,8 @@ void locate_and_change(const instance_ptr& me, host_change what, std::function<v
       return next_change(me);
     }
     what.places.volumes.root = **root;
+    for (const auto& disk : me->volumes.disks) // they stay what they are when their volumes come to this member
+      if (disk.second.is_foreign) what.places.volumes.disks.insert(disk);
     change_now(me, std::move(what), then);
   };
   ask<mount_reply>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);

@@ -15,6 +15,7 @@
 #include "actors/storage/pools.hpp"
 #include "backends/storage/concurrent_volumes.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
@@ -65,6 +66,14 @@ outcome<void> await_replacement(const services& with, const storage_driver& driv
   return check_no_replacement(with, driver, pool, volume);
 }
 
+/// Empty: the volume is in this member's pool, as is one that arrives with a running VM.
+std::vector<std::string> other_holders(const snapshot& records, const volume_record& volume, const config_map& device) {
+  auto place = place_of(volume);
+  bool is_here = own_volume(records, place.key()) && !records.get(table::counters, takeover_note(place.key()));
+  if (is_here || !is_read_on_all_members(records, place.project, device)) return {};
+  return words_of(possible_holders(records, member_of(volume), place.pool, place.key()));
+}
+
 outcome<disk_volume> lend(const services& with, const volume_place& place, const config_map& device,
                           const volume_user* user) {
   if (is_ceph_disk(device)) return lend_ceph_disk(with, device);
@@ -81,8 +90,12 @@ outcome<disk_volume> lend(const services& with, const volume_place& place, const
   auto pinned = TRY(take_pins_and_wait(with, {{writes}, "Attaching storage volume", {}}));
   if (record && driver->concurrent() && is_clustered(with.db.read()))
     return lend_concurrent(with, *driver->concurrent(), *record, user, out).map([&] { return std::move(out); });
-  out.where = TRY(driver->use(volume_named(place.volume(out.content))));
-  if (user && out.content == "filesystem") TRY(prepare_volume_ids(with, place, config, *user, out));
+  auto holders = record ? other_holders(with.db.read(), *record, device) : std::vector<std::string>{};
+  auto id = volume_named(place.volume(out.content));
+  out.is_foreign = !holders.empty();
+  out.where = TRY(holders.empty() ? driver->use(id) : driver->use_from(holders, id));
+  auto is_used_elsewhere = [&] { return !check_no_user_elsewhere(with.db.read(), place); };
+  if (user && out.content == "filesystem") TRY(prepare_volume_ids(with, place, config, *user, out, is_used_elsewhere));
   return out;
 }
 
@@ -137,6 +150,17 @@ outcome<void> lend_disks(const services& with, const std::string& home, const de
       first = fail(fault_of_disk(with, device, lent.error()), "Device \"" + name + "\": " + lent.error().message);
   }
   return first;
+}
+
+outcome<void> sync_for_readers(const services& with, const device_map& devices, const instance_volumes& volumes) {
+  for (const auto& [name, device] : devices) {
+    const auto* volume = volumes.find(device);
+    if (!volume || volume->is_foreign || volume->where.path.empty() || !is_true(get(device, "readonly"))) continue;
+    if (auto driver = with.pools->find(std::string{get(device, "pool")}); !driver || !driver->shared()) continue;
+    auto root = TRY(open_path(volume->where.path, O_RDONLY));
+    if (::syncfs(root.get()) != 0) return fail_errno(errno, "Cannot sync " + volume->where.path);
+  }
+  return {};
 }
 
 void check_ceph_disks(const services& with) {

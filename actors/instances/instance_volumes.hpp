@@ -20,4 +20,7 @@ void check_ceph_disks(const services& with);
 void release_unused_ceph_disks(caf::event_based_actor* self, services& with,
                                std::chrono::milliseconds pause = std::chrono::milliseconds{100});
 
+/// Writes out the read-only volumes of shared pools, which other members may read from now on. Blocks.
+outcome<void> sync_for_readers(const services& with, const device_map& devices, const instance_volumes& volumes);
+
 } // namespace troupe

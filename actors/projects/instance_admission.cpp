@@ -9,6 +9,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/placement_groups.hpp"
+#include "actors/records/shared_pools.hpp"
 #include "messages/may_read.hpp"
 #include "messages/try.hpp"
 
@@ -95,9 +96,11 @@ outcome<void> judge_request(const principal& who, const instance_draft& wanted, 
   if (leaves)
     if (auto good = check_leaving(who, wanted); !good) return good;
   if (auto good = check_brought_along(it.project, wanted); !good) return good;
-  auto seen = check_seen_volumes(who, wanted.project, it.before && !leaves ? it.before->devices : device_map{},
-                                 it.effective.devices);
-  return seen ? check_volumes_at(it.records, wanted.project, it.effective.devices, own_location(it.records)) : seen;
+  TRY(check_seen_volumes(who, wanted.project, it.before && !leaves ? it.before->devices : device_map{},
+                         it.effective.devices));
+  TRY(check_volumes_at(it.records, wanted.project, it.effective.devices, own_location(it.records)));
+  return check_new_writers(it.records, wanted.project, it.before ? it.before->devices : device_map{},
+                           it.effective.devices);
 }
 
 // Their volumes do not exist yet, and are validated when the sender has described them.

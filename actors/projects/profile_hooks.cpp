@@ -12,8 +12,10 @@
 #include "actors/records/names.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "actors/records/placement_groups.hpp"
+#include "actors/records/shared_pools.hpp"
 #include "actors/resources/device_references.hpp"
 #include "actors/resources/hooks.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <net/if.h>
@@ -87,6 +89,7 @@ outcome<project_use> judge_user(const resolved_instance& it, schema::InstanceSpe
   auto root = root_disk(it.effective.devices);
   if (!root || get(*root, "pool") != view(spec.getPool()))
     return fail(fault::in_use, "Instance \"" + text(spec.getName()) + "\" would lose its root disk");
+  TRY(check_new_writers(it.records, it.project.name, it.before->devices, it.effective.devices));
   auto use =
       check_volumes_at(it.records, it.project.name, it.effective.devices, view(spec.getLocation())).and_then([&] {
         return judge(it);

@@ -1,6 +1,7 @@
 #include "actors/records/location.hpp"
 
 #include "actors/records/project_homes.hpp"
+#include "actors/records/shared_pools.hpp"
 #include "persist/tables.hpp"
 
 namespace troupe {
@@ -114,7 +115,8 @@ outcome<void> check_volumes_at(const snapshot& records, std::string_view project
                        std::string{get(device, "source")}};
     if (coming.contains(place.key()) || is_concurrent_pool(records, place.pool)) continue;
     auto volume = records.get(table::custom_volumes, place.key());
-    if (auto there = volume ? location_in(table::custom_volumes, *volume) : std::string{location}; there != location)
+    if (auto there = volume ? location_in(table::custom_volumes, *volume) : std::string{location};
+        there != location && !is_read_on_all_members(records, project, device))
       return fail(fault::invalid, "Storage volume \"" + place.name + "\" is on cluster member \"" +
                                       shown_location(records, there) + '"');
   }

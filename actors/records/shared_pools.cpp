@@ -10,6 +10,29 @@ namespace {
 
 constexpr uint32_t volume_taking_format = 10;
 
+/// Unless its pool is local or concurrent.
+std::optional<volume_record> exclusive_volume(const snapshot& records, const std::string& key) {
+  auto record = is_clustered(records) ? load<schema::VolumeSpec>(records, table::custom_volumes, key) : std::nullopt;
+  if (!record || is_concurrent_pool(records, place_of(*record).pool)) return std::nullopt;
+  return holder_of(records, member_of(*record), place_of(*record).pool).empty() ? std::nullopt : record;
+}
+
+bool can_write(const config_map& disk, const volume_record& volume) {
+  return !is_true(get(disk, "readonly")) && content_of(volume) != "iso";
+}
+
+bool has_only_readers(const snapshot& records, const volume_record& volume) {
+  auto writes = [&](const spec_record& user) {
+    auto effective = user.read([&](auto s) { return expand(records, s); });
+    return std::ranges::any_of(effective.devices, [&](auto& one) {
+      return is_disk_of(records, effective.project, one.second, place_of(volume)) && can_write(one.second, volume);
+    });
+  };
+  return all_members_have_format(records, handover_format) &&
+         (content_of(volume) == "iso" ||
+          std::ranges::none_of(instances_with_volume(records, place_of(volume)), writes));
+}
+
 } // namespace
 
 bool can_take_volumes(const snapshot& records, member_id from, member_id to, const std::string& pool) {
@@ -35,7 +58,8 @@ std::vector<spec_record> instances_with_volume(const snapshot& records, const vo
 }
 
 outcome<void> check_no_user_elsewhere(const snapshot& records, const volume_place& where) {
-  if (!is_clustered(records) || !is_concurrent_pool(records, where.pool)) return {};
+  if (!is_clustered(records) || !(is_concurrent_pool(records, where.pool) || exclusive_volume(records, where.key())))
+    return {};
   member_lookup members{records};
   for (auto& user : instances_with_volume(records, where)) {
     auto location = location_in(table::instances, user.bytes());
@@ -46,6 +70,32 @@ outcome<void> check_no_user_elsewhere(const snapshot& records, const volume_plac
                       user.read([](auto s) { return text(s.getName()); }) + "\" on cluster member \"" +
                       members.name_at(location) + '"',
                   user.read([](auto s) { return url_of_in("instances", view(s.getProject()), view(s.getName())); }));
+  }
+  return {};
+}
+
+bool is_read_on_all_members(const snapshot& records, std::string_view project, const config_map& device) {
+  auto volume = exclusive_volume(records, volume_key_of(records, project, device));
+  return volume && !can_write(device, *volume) && has_only_readers(records, *volume);
+}
+
+bool is_tied_to_users(const snapshot& records, const volume_place& where) {
+  auto volume = exclusive_volume(records, where.key());
+  return !is_concurrent_pool(records, where.pool) && !(volume && has_only_readers(records, *volume)) &&
+         !instances_with_volume(records, where).empty();
+}
+
+outcome<void> check_new_writers(const snapshot& records, std::string_view project, const device_map& before,
+                                const device_map& devices) {
+  for (const auto& [name, device] : devices) {
+    if (!is_custom_disk(device) || (before.contains(name) && before.at(name) == device)) continue;
+    auto volume = exclusive_volume(records, volume_key_of(records, project, device));
+    if (!volume || !can_write(device, *volume)) continue;
+    for (const auto& user : instances_with_volume(records, place_of(*volume)))
+      if (auto there = location_in(table::instances, user.bytes()); member_at(there) != member_of(*volume))
+        return fail(fault::in_use, "Storage volume \"" + place_of(*volume).name +
+                                       "\" needs readonly=true while an instance on cluster member \"" +
+                                       shown_location(records, there) + "\" has it");
   }
   return {};
 }
@@ -68,6 +118,9 @@ volumes_by_key following_volumes(const snapshot& records, std::string_view proje
     auto record = load<schema::VolumeSpec>(records, table::custom_volumes, key);
     if (!record || !check_not_server_volume(*record)) continue;
     auto where = place_of(*record);
+    auto own = records.get(table::instances, in_project(project, instance));
+    bool is_apart = !own || member_at(location_in(table::instances, *own)) != member_of(*record);
+    if (is_apart && is_read_on_all_members(records, project, device)) continue;
     if (can_take_volumes(records, member_of(*record), member_of(*record), where.pool) &&
         std::ranges::all_of(instances_with_volume(records, where), is_it))
       out.emplace(std::move(key), std::move(*record));

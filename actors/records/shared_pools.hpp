@@ -13,8 +13,16 @@ bool can_take_volumes(const snapshot& records, member_id from, member_id to, con
 /// The instances that have the custom volume as a disk. Looks at all instances.
 std::vector<spec_record> instances_with_volume(const snapshot& records, const volume_place& where);
 
-/// fault::in_use: the volume is on a concurrent pool, and an instance of another member that has it is not stopped.
+/// fault::in_use: the volume is on a shared pool, and an instance of another member that has it is not stopped.
 outcome<void> check_no_user_elsewhere(const snapshot& records, const volume_place& where);
+
+/// Whether the device has a custom volume of a shared pool that no instance can write. Any member can attach that.
+bool is_read_on_all_members(const snapshot& records, std::string_view project, const config_map& device);
+/// Whether the volume of a shared pool must be on the member of its instances.
+bool is_tied_to_users(const snapshot& records, const volume_place& where);
+/// fault::in_use: a device that is not in `before` writes a volume which an instance of another member reads.
+outcome<void> check_new_writers(const snapshot& records, std::string_view project, const device_map& before,
+                                const device_map& devices);
 
 using volumes_by_key = std::map<std::string, volume_record>;
 /// The custom volumes among these devices that can follow their instance to another member: they are on shared pools

@@ -2,6 +2,7 @@
 
 #include "actors/records/leases.hpp"
 #include "actors/records/shared_pools.hpp"
+#include "messages/try.hpp"
 
 #include <set>
 
@@ -20,7 +21,7 @@ outcome<void> check_users_follow(const snapshot& records, const batch& what, con
                                  const std::string& location) {
   auto before = records.get(volume.where, volume.key);
   if (!before || location_in(volume.where, *before) == location) return {};
-  if (is_concurrent_pool(records, place_of(volume_record::from_bytes(*before)).pool)) return {};
+  if (!is_tied_to_users(records, place_of(volume_record::from_bytes(*before)))) return {};
   auto following = written_at(what, table::instances, location);
   for (auto& user : instances_with_volume(records, place_of(volume_record::from_bytes(*before)))) {
     auto key = user.read([](auto s) { return in_project(view(s.getProject()), view(s.getName())); });
@@ -41,10 +42,13 @@ outcome<void> check_arrival(const snapshot& records, const batch& what, const wr
   bool comes = !before || location_in(one.where, *before) != member->location();
   if (comes && is_evacuated(*member))
     return fail(fault::wrong_state, "Cluster member \"" + member->name + "\" is evacuated");
-  return spec_record::from_bytes(*one.value).read([&](schema::InstanceSpec::Reader s) {
-    return check_volumes_at(records, view(s.getProject()), expand(records, s).devices, member->location(),
-                            written_at(what, table::custom_volumes, member->location()));
-  });
+  auto expanded = [&](std::string_view record) {
+    return spec_record::from_bytes(record).read([&](auto s) { return expand(records, s); });
+  };
+  auto now = expanded(*one.value);
+  TRY(check_volumes_at(records, now.project, now.devices, member->location(),
+                       written_at(what, table::custom_volumes, member->location())));
+  return check_new_writers(records, now.project, before ? expanded(*before).devices : device_map{}, now.devices);
 }
 
 outcome<void> check_departure(const snapshot& records, const batch& what, const write& member) {
