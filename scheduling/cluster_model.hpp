@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -46,6 +47,11 @@ struct member_model {
   size_t instances = 0;
   reservation reserved = {};
   host_load load = {};
+  std::string domain = {};    // its failure domain; empty: it has none
+  int64_t service_memory = 0; // for the OSDs of a cloud
+
+  /// A small host keeps half of its memory for instances.
+  int64_t instance_memory() const { return load.memory.total - std::min(service_memory, load.memory.total / 2); }
 };
 
 /// A placement group.
@@ -54,6 +60,7 @@ struct group_model {
   bool is_spread = true; // false: compact
   bool is_strict = true;
   std::map<uint32_t, uint32_t> instances = {}; // how many each member has; no entry is 0
+  bool by_domain = false;                      // the members of a failure domain count as one
 
   /// `change` is 1 or -1.
   void count(uint32_t member, int change);

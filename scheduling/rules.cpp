@@ -23,9 +23,19 @@ bool is_excluded_by(const std::vector<std::string>& entries, const member_model&
   return has_choices && !is_chosen;
 }
 
-uint32_t others_on(const group_model& group, const instance_model& instance, uint32_t member) {
-  auto at = group.instances.find(member);
-  return at == group.instances.end() ? 0 : at->second - (member == instance.member);
+bool is_together(const cluster_model& cluster, const group_model& group, const member_model& one, uint32_t other) {
+  const auto* second = group.by_domain && !one.domain.empty() ? cluster.member(other) : nullptr;
+  return one.id == other || (second && second->domain == one.domain);
+}
+
+uint32_t others_on(const cluster_model& cluster, const group_model& group, const instance_model& instance,
+                   const member_model& target) {
+  auto [at, end] = group.by_domain ? std::pair{group.instances.begin(), group.instances.end()}
+                                   : group.instances.equal_range(target.id);
+  uint32_t sum = 0;
+  for (; at != end; ++at)
+    if (is_together(cluster, group, target, at->first)) sum += at->second - (at->first == instance.member);
+  return sum;
 }
 
 // A compact group changes its member one instance at a time. So the instances that it leaves behind do not count if
@@ -36,7 +46,8 @@ uint32_t others_elsewhere(const cluster_model& cluster, const group_model& group
   bool all_leave = source && (!source->is_available || target.is_restoring);
   uint32_t sum = 0;
   for (auto [member, count] : group.instances)
-    if (member != target.id && !(all_leave && member == instance.member)) sum += count - (member == instance.member);
+    if (!is_together(cluster, group, target, member) && !(all_leave && is_together(cluster, group, *source, member)))
+      sum += count - (member == instance.member);
   return sum;
 }
 
@@ -67,7 +78,7 @@ rule_distance distance_from_rules(const cluster_model& cluster, const instance_m
   rule_distance out{is_excluded_by(instance.members, member)};
   out.breaks_members = out.is_excluded && instance.has_strict_members;
   if (auto* group = cluster.group_of(instance)) {
-    auto here = others_on(*group, instance, member.id);
+    auto here = others_on(cluster, *group, instance, member);
     out.conflicts = group->is_spread ? here : others_elsewhere(cluster, *group, instance, member);
     // A compact group that is split already may grow at any of its members.
     out.breaks_group = group->is_strict && out.conflicts > 0 && (group->is_spread || here == 0);
@@ -82,14 +93,14 @@ std::string describe_distance(const cluster_model& cluster, const instance_model
   auto& group = *cluster.group_of(instance);
   return (group.is_spread ? "has another instance of placement group \""
                           : "lacks the other instances of placement group \"") +
-         group.name + '"';
+         group.name + (group.by_domain ? "\" in its failure domain" : "\"");
 }
 
 std::string_view refusal_by_ratios(const placement_policy& policy, const member_model& member,
                                    const reservation& more) {
   auto& reserved = member.reserved;
   auto memory = member.load.memory.total;
-  if (exceeds(reserved.memory_on(memory), more.memory_on(memory), memory, policy.memory_ratio))
+  if (exceeds(reserved.memory_on(memory), more.memory_on(memory), member.instance_memory(), policy.memory_ratio))
     return "has too little unreserved memory (cluster.overcommit.memory)";
   if (exceeds(reserved.cpus * 1000, more.cpus * 1000, member.load.cpu.total, policy.cpu_ratio))
     return "has too few unreserved CPUs (cluster.overcommit.cpu)";
@@ -105,7 +116,7 @@ std::string_view refusal_by_reserve(const cluster_model& cluster, const reservat
   if (!policy.has_failover_reserve) return {};
   reserve_sum memory, cpu;
   for (auto& one : cluster.members) {
-    memory.add(one, one.load.memory.total, one.reserved.memory_on(one.load.memory.total));
+    memory.add(one, one.instance_memory(), one.reserved.memory_on(one.load.memory.total));
     cpu.add(one, one.load.cpu.total, one.reserved.cpus * 1000);
   }
   if (memory.lacks(more.memory_on(memory.largest), policy.memory_ratio > 0 ? policy.memory_ratio : 1))

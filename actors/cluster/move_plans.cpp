@@ -80,7 +80,7 @@ void choose_targets(planned_move& one, const snapshot& records, placer& places, 
 
 /// Whether instances of a strict compact group would stay on other members than `self`.
 bool would_split(const group_model* group, member_id self, uint32_t returning) {
-  if (!group || group->is_spread || !group->is_strict) return false;
+  if (!group || group->is_spread || group->by_domain || !group->is_strict) return false;
   uint32_t elsewhere = 0;
   for (auto [member, count] : group->instances) elsewhere += member == self ? 0 : count;
   return elsewhere > returning;
@@ -171,6 +171,7 @@ bool is_bound_to_host(const snapshot& records, schema::InstanceSpec::Reader inst
     auto& device = entry.second;
     if (!is_custom_disk(device)) return !device_type_of(device).can_migrate(device);
     return !is_concurrent_pool(records, get(device, "pool")) &&
+           !is_read_on_all_members(records, view(instance.getProject()), device) &&
            !following.contains(volume_key_of(records, view(instance.getProject()), device));
   });
 }
@@ -262,7 +263,7 @@ std::vector<volume_failover> plan_volume_failover(const snapshot& records, membe
     if (!record || !survives_member(records, {where, key})) continue;
     auto place = place_of(*record);
     if (!can_take_volumes(records, lost, lost, place.pool)) continue;
-    if (!all && !is_concurrent_pool(records, place.pool) && !instances_with_volume(records, place).empty()) continue;
+    if (!all && is_tied_to_users(records, place)) continue;
     auto& one = out.emplace_back(volume_failover{place});
     for (auto& member : members)
       if (member.id != lost && member.online && member.state == member_state::ACTIVE &&

@@ -15,6 +15,11 @@ constexpr config_key placement_group_keys[] = {
      "",
      "strict refuses what breaks the policy; permissive follows it where possible",
      {.required = true, .choices = "strict permissive"}},
+    {"scope",
+     forms::text,
+     "host",
+     "With failure-domain, the members of one failure domain count as one member",
+     {.choices = "host failure-domain"}},
 };
 
 } // namespace

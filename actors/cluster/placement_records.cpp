@@ -3,6 +3,7 @@
 #include "actors/config/server_keys.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/placement_groups.hpp"
+#include "messages/cloud.capnp.h"
 #include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
 
@@ -67,7 +68,8 @@ member_model member_model_of(const member_facts& member) {
           .name = member.name,
           .groups = member.record.read([](auto m) { return to_vector(m.getGroups()); }),
           .is_available = member.online && !member.is_witness && (member.state == member_state::ACTIVE || is_restoring),
-          .is_restoring = is_restoring};
+          .is_restoring = is_restoring,
+          .domain = member.record.read(named_domain)};
 }
 
 reservation reservation_in(std::string_view record) {
@@ -156,6 +158,10 @@ cluster_model cluster_model_of(const snapshot& records, const std::vector<member
   each_counter(out, records, reservation_key(""),
                [](auto& member, auto value) { member.reserved = reservation_in(value); });
   each_load_report(out, records, [](auto& member, auto load) { member.load = load_without_features(load); });
+  if (auto each = counted_size(server_text(records, "cloud.osd_memory")); each > 0)
+    for (auto& member : out.members)
+      if (auto share = load<schema::CloudMember>(records, table::cloud, "member/" + std::to_string(member.id)))
+        member.service_memory = each * share->read([](auto m) { return m.getDisks().size(); });
   return out;
 }
 
@@ -167,7 +173,11 @@ void add_cpu_features(cluster_model& into, const snapshot& records) {
 group_model group_model_of(std::string_view record) {
   return message<schema::PlacementGroup>::from_bytes(record).read([](schema::PlacementGroup::Reader group) {
     auto config = to_map(group.getConfig());
-    return group_model{text(group.getName()), get(config, "policy") == "spread", get(config, "rigor") == "strict"};
+    return group_model{text(group.getName()),
+                       get(config, "policy") == "spread",
+                       get(config, "rigor") == "strict",
+                       {},
+                       get(config, "scope") == "failure-domain"};
   });
 }
 

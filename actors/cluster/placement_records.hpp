@@ -41,4 +41,9 @@ void add_group(cluster_model& into, const snapshot& records, const std::string& 
 /// `member`: the one that has it, or 0.
 instance_model instance_model_of(schema::InstanceType type, const expansion& effective, member_id member);
 
+/// As in `member_model`.
+inline std::string named_domain(schema::MemberSpec::Reader member) {
+  return member.getFailureDomain() == "default" ? "" : text(member.getFailureDomain());
+}
+
 } // namespace troupe

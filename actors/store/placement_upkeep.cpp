@@ -61,7 +61,7 @@ bool changes_member_names(const snapshot& records, const write& one) {
   auto before = one.where == table::members && one.value ? records.get(one.where, one.key) : std::nullopt;
   auto names = [](std::string_view record) {
     return member_record::from_bytes(record).read([](auto m) {
-      return std::pair{text(m.getName()), to_vector(m.getGroups())};
+      return std::tuple{text(m.getName()), to_vector(m.getGroups()), named_domain(m)};
     });
   };
   return before && names(*before) != names(*one.value);
@@ -194,12 +194,13 @@ private:
     auto before = records_.get(record.where, record.key);
     auto was = before ? group_model_of(*before) : group_model{.is_strict = false};
     auto& group = *group_after(record.key);
-    if (!group.is_strict || (was.is_strict && was.is_spread == group.is_spread)) return {};
+    if (!group.is_strict || (was.is_strict && was.is_spread == group.is_spread && was.by_domain == group.by_domain))
+      return {};
     for (auto [id, count] : group.instances)
       if (auto* member = cluster().member(id))
         if (distance_from_rules(cluster(), {.member = id, .group = record.key}, *member).conflicts > 0)
-          return fail(fault::wrong_state, "Cluster member \"" + member->name + "\" has " +
-                                              (group.is_spread ? "several" : "only some") +
+          return fail(fault::wrong_state, (group.by_domain ? "The failure domain of \"" : "Cluster member \"") +
+                                              member->name + "\" has " + (group.is_spread ? "several" : "only some") +
                                               " instances of placement group \"" + group.name +
                                               "\"; move them before the policy is strict");
     return {};
@@ -215,6 +216,7 @@ private:
       member_record::from_bytes(*one.value).read([&](schema::MemberSpec::Reader m) {
         if (view(m.getName()) != member->name) out.insert(std::exchange(member->name, text(m.getName())));
         member->groups = to_vector(m.getGroups());
+        member->domain = named_domain(m);
       });
     }
     return out;
@@ -229,6 +231,11 @@ private:
           return fail(fault::in_use,
                       "placement.members of instance \"" + it.key + "\" names \"" + std::string{entry} + '"');
       auto *was = cluster().member(it.model.member), *member = after.member(it.model.member);
+      for (auto* model : {&after, &cluster()}) add_group(*model, records_, it.model.group);
+      if (member && distance_from_rules(after, it.model, *member).breaks_group &&
+          !distance_from_rules(cluster(), it.model, *was).breaks_group)
+        return fail(fault::in_use, "That failure domain would break the placement group of instance \"" + it.key +
+                                       "\"; move the instance first");
       if (member && distance_from_rules(after, it.model, *member).breaks_members &&
           !distance_from_rules(cluster(), it.model, *was).breaks_members)
         return fail(fault::in_use, "placement.members of instance \"" + it.key +

@@ -75,10 +75,11 @@ struct placement_stage {
                }));
   }
 
-  static write group(const std::string& name, const std::string& policy, const std::string& rigor) {
+  static write group(const std::string& name, const std::string& policy, const std::string& rigor,
+                     const std::string& scope = "host") {
     return put(placement_groups_table(), "default/" + name, message<schema::PlacementGroup>::make([&](auto g) {
                  g.setName(name);
-                 fill(g.initConfig(2), config_map{{"policy", policy}, {"rigor", rigor}});
+                 fill(g.initConfig(3), config_map{{"policy", policy}, {"rigor", rigor}, {"scope", scope}});
                }));
   }
 

@@ -2,6 +2,7 @@
 #include "actors/cluster/own_load.hpp"
 #include "actors/cluster/rebalance_plans.hpp"
 #include "actors/store/placement_changes.hpp"
+#include "messages/cloud.capnp.h"
 #include "tests/actors/cluster/placement_stage.hpp"
 #include "tests/support/catch.hpp"
 #include "tests/support/scratch.hpp"
@@ -77,6 +78,28 @@ TEST_CASE_METHOD(three_hosts, "the placement index follows any changes, and the 
   }
   CHECK(refused > 20);
   CHECK(refused < 300);
+}
+
+TEST_CASE_METHOD(three_hosts, "a group that spreads over failure domains has one instance in each") {
+  for (member_id id : {1u, 2u}) {
+    auto record = changed(find_member(db->read(), id)->record, [](auto m) { m.setFailureDomain("rack"); });
+    REQUIRE(commit({put(table::members, location_of_member(id), record)}));
+  }
+  REQUIRE(commit({group("g", "spread", "strict"), instance("a", 1, in_group), instance("b", 2, in_group)}));
+  CHECK(!commit({group("g", "spread", "strict", "failure-domain")}));
+  REQUIRE(commit({instance("b", 3, in_group)}));
+  REQUIRE(commit({group("g", "spread", "strict", "failure-domain")}));
+  CHECK_THAT(refusal({instance("c", 2, in_group)}), has_text("in its failure domain"));
+  CHECK(commit({instance("a", 2, in_group)}));
+}
+
+TEST_CASE_METHOD(three_hosts, "instances cannot reserve the memory of OSDs") {
+  REQUIRE(commit({{table::config, "cluster.overcommit.memory", "1"},
+                  {table::config, "cloud.osd_memory", "3GiB"},
+                  put(table::cloud, "member/1", message<schema::CloudMember>::make([](auto m) { m.initDisks(2); }))}));
+  CHECK(!commit({instance("a", 1, {{"limits.memory", "11GiB"}})}));
+  CHECK(commit({instance("a", 1, {{"limits.memory", "10GiB"}})}));
+  CHECK(commit({instance("b", 2, {{"limits.memory", "16GiB"}})}));
 }
 
 TEST_CASE_METHOD(three_hosts, "the placement index is built when the last member is upgraded") {
