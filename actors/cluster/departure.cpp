@@ -45,6 +45,9 @@ outcome<void> send_to_member(job_context& job, const step_act& departure) {
     arrive.setLive(live);
     arrive.setLastUsedAt(last_used);
     arrive.setShared(is_shared);
+    std::vector<std::string> pools;
+    for (auto pool : split_nonempty(departure.arg("handed_over"), '/')) pools.emplace_back(pool);
+    fill(arrive.initHandedOver(static_cast<unsigned>(pools.size())), pools);
     std::vector<std::string> disks;
     for (auto& disk : departing_disks(departure.step())) disks.push_back(disk.first);
     fill(arrive.initDisks(static_cast<unsigned>(disks.size())), disks);
@@ -68,11 +71,14 @@ void clear_after_departure(const departure_site& me, const saga_step& step, cons
   bool may_be_last = !records.get(table::instances, key) && !find_member(records, member_at(get(step.args, "to")));
   // On a local pool, a note is that of another instance, which has got the name since.
   bool is_shared = !holder_of(records, own_member(records), std::string{get(step.args, "pool")}).empty();
-  bool is_taken = is_true(get(step.args, "shared")) || (is_shared && records.get(table::counters, takeover_note(key)));
+  bool is_taken = is_true(get(step.args, "shared")) || hands_over(step, get(step.args, "pool")) ||
+                  (is_shared && records.get(table::counters, takeover_note(key)));
   if (may_be_last || is_taken) std::erase_if(steps, [](auto& one) { return one.kind == "volume.destroy"; });
   for (auto& [device, disk] : departing_disks(step)) {
     auto record = load<schema::VolumeSpec>(records, table::custom_volumes, departing_key(disk));
-    if (may_be_last || is_taken || (record && member_of(*record) != member_at(get(step.args, "to")))) continue;
+    bool is_local = holder_of(records, own_member(records), disk.args.at("pool")).empty();
+    if (may_be_last || (is_taken && !is_local) || (record && member_of(*record) != member_at(get(step.args, "to"))))
+      continue;
     std::ranges::move(steps_after_volume_departure(records, disk), std::back_inserter(steps));
   }
   perform_steps(me.self, me.with, std::move(steps), [me, key, then](const outcome<void>& done) {

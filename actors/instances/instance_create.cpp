@@ -3,6 +3,7 @@
 #include "actors/config/id_exceptions.hpp"
 #include "actors/config/instance_nics.hpp"
 #include "actors/config/instance_types.hpp"
+#include "actors/config/server_keys.hpp"
 #include "actors/config/volatile_keys.hpp"
 #include "actors/config/windows_preset.hpp"
 #include "actors/images/images.hpp"
@@ -188,6 +189,10 @@ config_map config_of(schema::CreateInstance::Reader post, const admitted_instanc
   if (it.type == schema::InstanceType::VIRTUAL_MACHINE && ((!from.from && !from.comes) || from_lxd))
     config.insert({{"image.vm_layout", "lxd"},
                    {qemu::vm_serials_key, from_lxd ? qemu::serials_of_foreign(to_map(post.getConfig())) : "lxd"}});
+  // Not a default of the expansion, because a VM that has started without the key cannot migrate safely.
+  if (it.type == schema::InstanceType::VIRTUAL_MACHINE && !from.from && !from.comes &&
+      !it.effective.config.contains("migration.stateful") && server_flag(it.records, "instances.migration.stateful"))
+    config["migration.stateful"] = "true";
   if (!from.base_image.empty()) config["volatile.base_image"] = from.base_image;
   if (from.from) record_disk_idmap(config, from.from->disk_idmap);
   config["volatile.uuid"] = from.uuid.empty() ? make_uuid_v4() : from.uuid;

@@ -4,6 +4,7 @@
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instance_status.hpp"
 #include "actors/instances/migrating_disks.hpp"
+#include "actors/records/backup_locations.hpp"
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
@@ -65,6 +66,7 @@ void commit_arrival(saga& plan, const snapshot& records, const to_instance& whom
   plan.entity = "instance/" + key;
   plan.commit.conditions.push_back(unchanged(records, table::instances, key));
   plan.commit.writes = {put(table::instances, key, spec), put(table::statuses, key, status)};
+  leave_backup_files(plan.commit, records, {table::instances, key});
   plan.commit.events.push_back(lifecycle_event(*plan.head, "instance", whom.name, action, "/1.0/instances/" + whom.name,
                                                {{"from", from}, {"to", own_name(records, {})}}));
 }
@@ -149,6 +151,14 @@ void add_volume_takeover(saga& plan, const snapshot& records, const to_instance&
   plan.after.push_back(replaced_step(whom, replacement));
 }
 
+// The takeover finds the twin here. It takes the snapshots, and destroys the source's volume, which keeps the disk.
+void add_disk_handover(saga& plan, const snapshot& records, const to_instance& whom, const spec_record& spec) {
+  receive_as_twin(*std::ranges::find(plan.before, "instance.receive", &saga_step::kind), records,
+                  other_owner(records, in_project(whom.project, whom.name)));
+  add_volume_takeover(plan, records, whom, spec);
+  plan.before.pop_back(); // its check would refuse the twin
+}
+
 } // namespace
 
 bool is_meant_to_run(const snapshot& records, member_id on, const std::string& key) {
@@ -171,8 +181,10 @@ bool can_stop_late(const snapshot& records, schema::InstanceSpec::Reader instanc
 
 outcome<void> check_may_depart(const snapshot& records, schema::InstanceSpec::Reader instance) {
   for (auto& [key, volume] : following_volumes(records, instance)) TRY(check_no_backups(records, volume));
-  if (backups_of(records, view(instance.getProject()), view(instance.getName())).empty()) return {};
-  return fail(fault::in_use, "The instance has backups, which cannot move to another member; delete them first");
+  if (backups_of(records, view(instance.getProject()), view(instance.getName())).empty() ||
+      all_members_have_format(records, handover_format))
+    return {};
+  return fail(fault::in_use, "The instance has backups, so its move needs a newer release on all members");
 }
 
 outcome<std::shared_ptr<saga>> plan_departure(const instance_data& me, const depart_instance& request) {
@@ -244,12 +256,14 @@ outcome<std::shared_ptr<saga>> plan_arrival(const services& with, const envelope
     if (!arrival.getLive()) add_following_volumes(*plan, records, before);
     arrival.getShared() ? add_volume_takeover(*plan, records, whom, *spec)
                         : add_arrival_steps(*plan, whom, *spec, effective, arrival.getLive());
+    if (std::ranges::count(to_vector(arrival.getHandedOver()), spec->read([](auto s) { return text(s.getPool()); })) >
+        0)
+      add_disk_handover(*plan, records, whom, *spec);
     plan->commit.conditions.push_back({table::counters, departure_mark(key), text(arrival.getMark())});
     plan->admit = [before](const snapshot& now) {
       return before.read([&](auto s) { return check_may_depart(now, s); }).map([] { return batch{}; });
     };
-    if (arrival.getLive())
-      TRY(before.read([&](auto s) { return add_arriving_disks(*plan, records, s, to_vector(arrival.getDisks())); }));
+    if (arrival.getLive()) TRY(before.read([&](auto s) { return add_arriving_disks(*plan, records, s, arrival); }));
     return plan;
   });
 }

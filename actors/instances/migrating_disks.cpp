@@ -3,6 +3,7 @@
 #include "actors/config/device_options.hpp"
 #include "actors/config/instance_kinds.hpp"
 #include "actors/records/cluster_features.hpp"
+#include "actors/records/leases.hpp"
 #include "actors/records/shared_pools.hpp"
 #include "actors/storage/volume_plans.hpp"
 #include "actors/storage/volume_taking.hpp"
@@ -41,6 +42,11 @@ void add_disk_step(saga& plan, saga_step step, const std::string& device, bool i
   disks[device] = is_mirrored;
   own.args["disks"] = dump_json(nlohmann::json(disks));
   step.args["device"] = device;
+  if (step.args.contains("disk_holder")) {
+    auto shared = shared_disks(own);
+    shared.insert(device);
+    own.args["shared_disks"] = dump_json(nlohmann::json(shared));
+  }
   if (is_mirrored) step.args["mirrored"] = "true";
   plan.before.insert(std::ranges::find(plan.before, "instance.boot", &saga_step::kind), std::move(step));
 }
@@ -56,13 +62,20 @@ outcome<migrating_disks> disks_for_member(const snapshot& records, schema::Insta
     device_ref it{name, device};
     if (!all_members_have_format(records, live_disks_format))
       return it.unsupported("the live migration of a VM with more disks needs a newer release on all cluster members");
-    if (is_custom_disk(device))
+    if (is_custom_disk(device) && !is_read_on_all_members(records, effective.project, device))
       out[name] = TRY(it.named(movable_volume(records, place_of_disk(records, effective.project, device))));
   }
   return out;
 }
 
 void add_departing_disks(saga_step& departure, const snapshot& records, const migrating_disks& disks) {
+  std::set pools{departure.args.at("pool")};
+  for (const auto& [device, record] : disks) pools.insert(place_of(record).pool);
+  std::erase_if(pools, [&](auto& pool) {
+    return !can_take_volumes(records, own_member(records), member_at(departure.args.at("to")), pool);
+  });
+  if (is_true(departure.args.at("live")) && all_members_have_format(records, handover_format))
+    departure.args["handed_over"] = joined(pools, "/");
   if (disks.empty()) return;
   auto all = nlohmann::json::object();
   for (auto& [device, record] : disks) {
@@ -71,6 +84,7 @@ void add_departing_disks(saga_step& departure, const snapshot& records, const mi
                    {"pool", where.pool},
                    {"name", where.name},
                    {"volumes", joined(volume_with_snapshots(records, record), ",")}};
+    if (hands_over(departure, where.pool)) all[device]["shared"] = "true";
   }
   departure.args["disks"] = dump_json(all);
 }
@@ -86,14 +100,21 @@ std::vector<std::pair<std::string, saga_step>> departing_disks(const saga_step& 
 }
 
 outcome<void> add_arriving_disks(saga& plan, const snapshot& records, schema::InstanceSpec::Reader instance,
-                                 const std::vector<std::string>& devices) {
+                                 schema::InstanceArrival::Reader arrival) {
+  auto devices = to_vector(arrival.getDisks());
   auto disks = TRY(disks_for_member(records, instance));
   if (!std::ranges::equal(disks, devices, {}, &migrating_disks::value_type::first))
     return fail(fault::busy, "The disks of the instance have changed meanwhile; try again");
   auto effective = expand(records, instance);
-  for (auto& [device, record] : disks)
-    add_disk_step(plan, add_moved_volume(plan, records, record), device,
-                  is_written_by_guest(effective.devices.at(device), record));
+  for (auto& [device, record] : disks) {
+    auto step = add_moved_volume(plan, records, record);
+    bool is_shared = std::ranges::count(to_vector(arrival.getHandedOver()), place_of(record).pool) > 0;
+    if (is_shared) {
+      receive_as_twin(step, records, member_of(record));
+      take_after_commit(plan, records, record);
+    }
+    add_disk_step(plan, step, device, is_shared || is_written_by_guest(effective.devices.at(device), record));
+  }
   also_admit(plan, [disks](const snapshot& now) -> outcome<batch> {
     for (auto& entry : disks) TRY(movable_volume(now, place_of(entry.second)));
     return batch{};
@@ -133,6 +154,21 @@ void add_created_disks(saga& plan, const admitted_instance& it) {
 
 std::map<std::string, bool> following_disks(const saga_step& receive) {
   return parse_json(get(receive.args, "disks", "{}")).get<std::map<std::string, bool>>();
+}
+
+std::set<std::string> shared_disks(const saga_step& receive) {
+  auto out = parse_json(get(receive.args, "shared_disks", "[]")).get<std::set<std::string>>();
+  if (receive.args.contains("disk_holder")) out.emplace();
+  return out;
+}
+
+bool hands_over(const saga_step& departure, std::string_view pool) {
+  return std::ranges::count(split(get(departure.args, "handed_over"), '/'), pool) > 0;
+}
+
+void receive_as_twin(saga_step& receive, const snapshot& records, member_id from) {
+  receive.args["disk_holder"] = holder_of(records, from, receive.args.at("pool"));
+  receive.args.erase("snapshots");
 }
 
 } // namespace troupe

@@ -1,5 +1,7 @@
 #include "actors/storage/volume_taking.hpp"
 
+#include "actors/records/backup_locations.hpp"
+#include "actors/records/cluster_features.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_backup.hpp"
@@ -28,19 +30,25 @@ saga_step evict_step(const snapshot& records, member_id lost, const std::string&
   });
 }
 
-void add_volume_taking(saga& plan, const snapshot& records, const volume_record& record) {
+void take_after_commit(saga& plan, const snapshot& records, const volume_record& record) {
   auto where = place_of(record);
   auto holders = possible_holders(records, member_of(record), where.pool, where.key());
   config_map args{{"project", where.project}, {"name", where.name}, {"pool", where.pool},
                   {"custom", "true"},         {"holders", holders}, {"volumes", where.volume(content_of(record))}};
-  plan.before.push_back({"instance.reach", args});
+  plan.commit.writes.push_back({table::counters, takeover_note(where.key()), holders});
+  plan.after.push_back({"instance.take", args});
+}
+
+void add_volume_taking(saga& plan, const snapshot& records, const volume_record& record) {
+  auto where = place_of(record);
+  take_after_commit(plan, records, record);
+  plan.before.push_back({"instance.reach", plan.after.back().args});
   plan.commit.conditions.push_back(unchanged(records, table::custom_volumes, where.key()));
   plan.commit.writes.push_back(
       put(table::custom_volumes, where.key(), changed(record, [&](auto v) { v.setLocation(own_location(records)); })));
-  plan.commit.writes.push_back({table::counters, takeover_note(where.key()), holders});
   auto from = shown_location(records, location_of_member(member_of(record)));
   add_volume_event(plan, where, "storage-volume-updated", {{"from", from}, {"to", own_name(records, {})}});
-  plan.after.push_back({"instance.take", args});
+  leave_backup_files(plan.commit, records, {table::custom_volumes, where.key()});
 }
 
 std::vector<std::string> volume_with_snapshots(const snapshot& records, const volume_record& record) {
@@ -51,9 +59,9 @@ std::vector<std::string> volume_with_snapshots(const snapshot& records, const vo
 
 outcome<void> check_no_backups(const snapshot& records, const volume_record& record) {
   auto where = place_of(record);
-  if (backups_of(records, where).empty()) return {};
+  if (backups_of(records, where).empty() || all_members_have_format(records, handover_format)) return {};
   return fail(fault::in_use, "The storage volume \"" + where.name +
-                                 "\" has backups, which cannot move to another member; delete them first");
+                                 "\" has backups, so its move needs a newer release on all members");
 }
 
 } // namespace troupe

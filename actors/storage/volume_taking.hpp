@@ -14,9 +14,11 @@ saga_step release_step(const volume_record& record);
 saga_step evict_step(const snapshot& records, member_id lost, const std::string& pool);
 /// For the new member: the steps, and the part of the commit, that make the volume its own.
 void add_volume_taking(saga& plan, const snapshot& records, const volume_record& record);
+/// Only the last step, and its note in the commit.
+void take_after_commit(saga& plan, const snapshot& records, const volume_record& record);
 /// The volume and its snapshots, as steps name them. A snapshot may be committed until the volume has its new member.
 std::vector<std::string> volume_with_snapshots(const snapshot& records, const volume_record& record);
-/// fault::in_use: the volume has backups, which stay with its member.
+/// fault::in_use: the volume has backups, which a member of an older release would not find after a move.
 outcome<void> check_no_backups(const snapshot& records, const volume_record& record);
 
 } // namespace troupe

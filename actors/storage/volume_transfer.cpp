@@ -2,6 +2,7 @@
 
 #include "actors/projects/allowed_members.hpp"
 #include "actors/projects/policy.hpp"
+#include "actors/records/backup_locations.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
@@ -217,8 +218,7 @@ namespace {
 // A profile may have it: that matters only to the profile's instances.
 outcome<void> check_may_be_taken(const snapshot& records, const volume_record& record) {
   TRY(check_not_server_volume(record));
-  if (!is_concurrent_pool(records, place_of(record).pool) && !instances_with_volume(records, place_of(record)).empty())
-    TRY(check_volume_unused(records, place_of(record)));
+  if (is_tied_to_users(records, place_of(record))) TRY(check_volume_unused(records, place_of(record)));
   return check_no_backups(records, record);
 }
 
@@ -291,6 +291,7 @@ saga_step add_moved_volume(saga& plan, const snapshot& records, const volume_rec
       put(table::custom_volumes, where.key(), changed(record, [&](auto v) { v.setLocation(own_location(records)); })));
   auto from = shown_location(records, location_in(table::custom_volumes, record.bytes()));
   add_volume_event(plan, where, "storage-volume-updated", {{"from", from}, {"to", own_name(records, {})}});
+  leave_backup_files(plan.commit, records, {table::custom_volumes, where.key()});
   also_admit(plan, [where, count = snapshots_of(records, where).size()](const snapshot& now) -> outcome<batch> {
     if (snapshots_of(now, where).size() == count) return batch{};
     return fail(fault::busy, "The snapshots of the storage volume have changed meanwhile; try again");

@@ -1,6 +1,7 @@
 #include "gateway/migration/beginning.hpp"
 
 #include "actors/config/instance_kinds.hpp"
+#include "actors/config/server_keys.hpp"
 #include "actors/config/volume_content.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/instances/instance_receive.hpp"
@@ -15,6 +16,7 @@
 #include "messages/may_read.hpp"
 #include "messages/message_copy.hpp"
 #include "messages/try.hpp"
+#include "net/rates.hpp"
 #include "runtime/base/uuid.hpp"
 
 namespace troupe {
@@ -196,6 +198,7 @@ outcome<outgoing> gather(const services& with, const sending& what) {
     if (auto good = spec->read([&](auto is) { return check_live_move(out.type, expand(records, is)); }); !good)
       return tl::unexpected{good.error()};
     out.runner = &with.driver(out.type);
+    if (out.departs) out.bandwidth = parse_bits(server_text(records, "cluster.migration_bandwidth")).value_or(0) / 8;
     out.devices = spec->read([&](auto is) { return expand(records, is).devices; });
     out.volume_of = [&with, what, devices = out.devices](const std::string& device) {
       return gather_attached(with, what, devices, device);

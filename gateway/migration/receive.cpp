@@ -29,6 +29,10 @@ outcome<batch> receive_known_volume(transfer_link& from, store& db, storage_driv
   volume_work at{db, std::string{act.arg("pool")}, driver, act.operation()};
   volume_receiver receiver{from, at, act.step(), rsync, act.head->who};
   auto offers = TRY(receiver.read_offer()).snapshots;
+  if (!act.arg("disk_holder").empty()) {
+    TRY(receiver.answer({}));
+    return receiver.receive({}, progress).map([] { return batch{}; });
+  }
   auto kept = TRY(validate_volume_offer(db.read(), act.step(), offers));
   std::vector<std::string> wanted;
   for (auto& offer : offers)
@@ -52,7 +56,8 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   volume_work at{db, std::string{act.arg("pool")}, driver, act.operation()};
   volume_receiver receiver{from, at, step, rsync, act.head->who};
   auto offer = TRY(receiver.read_offer());
-  auto taken = TRY(judge_offer(db.read(), step, offer.snapshots));
+  auto taken = act.arg("disk_holder").empty() ? TRY(judge_offer(db.read(), step, offer.snapshots))
+                                              : std::vector<snapshot_record>{};
   std::vector<std::string> wanted;
   std::ranges::transform(taken, std::back_inserter(wanted), name_of_taken);
   auto spec = input_of<spec_record>(act);

@@ -14,6 +14,7 @@
 #include "messages/json.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -247,7 +248,7 @@ outcome<void> send_streams(const outgoing& what, const transfer_header& answer, 
 }
 
 bool is_wanted(const transfer_header& answer, const std::string& name) {
-  return !answer.refresh ||
+  return !(answer.refresh || answer.shares_disk) ||
          std::find(answer.snapshot_names.begin(), answer.snapshot_names.end(), name) != answer.snapshot_names.end();
 }
 
@@ -297,23 +298,40 @@ outcome<void> connect_disks(transfer_link& to, const outgoing& what, const std::
   return {};
 }
 
+outcome<std::vector<unique_fd>> open_shared_disks(const handover_terms& terms) {
+  std::vector<unique_fd> out;
+  out.reserve(terms.shared.size());
+  for (const auto& [driver, volume] : terms.shared) {
+    auto used = TRY(driver->use(volume));
+    out.push_back(TRY(open_path(used.disk, O_RDONLY)));
+  }
+  return out;
+}
+
 /// The other server has the machine's QEMU waiting; then it gets all that makes it this one.
 outcome<void> send_running(transfer_link& to, const outgoing& what, const transfer_header& answer, loop& on,
                            const send_report& report) {
   auto waits = TRY(to.control().receive(start_time));
   TRY(decode_verdict(waits.data));
-  if (answer.awaits_stop) report.stop_awaited();
-  send_options more{.progress = report.memory, .paused = report.paused};
+  report.terms.awaits_stop = answer.awaits_stop;
+  send_options more{.progress = report.memory,
+                    .paused = report.paused,
+                    .shares_disks = !report.terms.shared.empty(),
+                    .bandwidth = what.bandwidth};
   for (auto& [name, device] : what.devices)
-    if (is_root(device)) more.root = name;
+    if (is_root(device)) more.root = answer.shares_disk ? "" : name;
   if (answer.mirrors) TRY(connect_disks(to, what, disks_in_verdict(waits.data), more));
   auto disk = TRY(make_socket_pair());
   auto memory = TRY(make_socket_pair());
-  to.join(on, std::move(disk.ours), std::move(memory.ours), true);
-  return machine_states::of(*what.runner)
-      ->send(
-          instance_key(what.project, what.name), std::move(disk.theirs), std::move(memory.theirs),
-          [&](uint64_t bytes) { report.progress(what.name, bytes); }, more);
+  to.join(on, answer.shares_disk ? unique_fd{} : std::move(disk.ours), std::move(memory.ours), true);
+  auto shared = TRY(open_shared_disks(report.terms));
+  auto moved = [&](uint64_t bytes) { report.progress(what.name, bytes); };
+  TRY(machine_states::of(*what.runner)
+          ->send(instance_key(what.project, what.name), std::move(disk.theirs), std::move(memory.theirs), moved, more));
+  for (const auto& one : shared) // with io.cache=unsafe, QEMU does not
+    if (::fsync(one.get()) != 0) return fail_errno(errno, "Cannot sync a disk of the VM");
+  if (shared.empty() || to.accept()) return {};
+  return fail(fault::backend_failed, "The other server has closed the connection");
 }
 
 /// Who has sent a running machine has it stand still until he knows.
@@ -343,6 +361,7 @@ outcome<transfer_header> send_volumes(transfer_link& to, const outgoing& what, c
   if (what.live() && !answer->mirrors && std::ranges::any_of(what.devices, is_further_disk))
     return fail(fault::unsupported, "The other server cannot receive a running VM that has more disks than its root "
                                     "disk; upgrade it, or stop the VM");
+  if (answer->shares_disk) report.terms.shared.emplace_back(what.driver, what.volume);
   if (answer->moves || answer->refresh) TRY(report.moves(answer->refresh, answer->instance));
   if (bool may_be_lxd = !answer->confirmed;
       may_be_lxd && (what.volume.kind == "containers" || what.volume.kind == "virtual-machines"))
@@ -380,6 +399,8 @@ outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::
   auto sent = send_volumes(to, what, rsync, report).and_then([&](const transfer_header& answer) -> outcome<void> {
     if (!what.live()) return {};
     for (auto& device : answer.volumes) TRY(send_attached_volume(to, TRY(what.volume_of(device)), rsync, report));
+    if (!report.terms.shared.empty() && !what.departs)
+      return fail(fault::invalid, "Only a cluster member can take over a disk");
     return send_running(to, what, answer, on, report);
   });
   report.all_read();

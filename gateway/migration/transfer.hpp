@@ -53,11 +53,18 @@ struct outgoing {
   bool stops_late = false;         // a running container, before the last of its rounds
   bool is_attached = false;        // a custom volume that is sent with its running VM
   device_map devices = {};         // of a VM that runs on the way
+  uint64_t bandwidth = 0;          // of such a VM, in bytes a second; 0: no limit
   /// The custom volume of one of those devices.
   std::function<outcome<outgoing>(const std::string& device)> volume_of = {};
   bool is_machine() const { return type == schema::InstanceType::VIRTUAL_MACHINE; }
   backup_kind kind() const { return kind_of_volume(volume, is_machine()); }
   bool live() const { return runner != nullptr; }
+};
+
+/// What the target of a live migration has asked for.
+struct handover_terms {
+  bool awaits_stop = false;                             // see migration.proto
+  std::vector<std::pair<driver_ptr, volume_id>> shared; // the volumes whose disks it takes over
 };
 
 /// What a sender reports while it works.
@@ -70,8 +77,8 @@ struct send_report {
   std::function<void(const std::string& idmap)> idmap_lost; // nor the ID map of a shifted custom volume
   std::function<outcome<void>()> stop;                      // see `outgoing::stops_late`
   std::function<void(const memory_progress&)> memory;
-  std::function<void()> paused;       // a running VM, for good
-  std::function<void()> stop_awaited; // see `awaits_stop` in migration.proto
+  std::function<void()> paused; // a running VM, for good
+  handover_terms& terms;
 };
 
 /// Both block until the transfer is over, as far as the data goes. `rsync`: the helper's path. `on`: what a running

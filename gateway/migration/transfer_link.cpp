@@ -51,7 +51,7 @@ void transfer_link::join(loop& on, unique_fd disk, unique_fd memory, bool sends)
   using way = fd_pump::direction;
   std::lock_guard guard{lock_};
   if (why_) return; // who has the other ends sees these go
-  fd_pump::start(on, std::move(disk), machine_["disk"], way::both, {});
+  if (disk) fd_pump::start(on, std::move(disk), machine_["disk"], way::both, {});
   fd_pump::start(on, std::move(memory), machine_["memory"], sends ? way::to_socket : way::from_socket, {});
 }
 

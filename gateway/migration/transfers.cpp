@@ -19,6 +19,7 @@
 #include "gateway/migration/progress.hpp"
 #include "messages/move_guard.capnp.h"
 #include "messages/try.hpp"
+#include "runtime/awaited.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 
@@ -92,12 +93,21 @@ outcome<void> stop_migrated_vm(services& with, const outgoing& what) {
   return state_of_source(with.db.read(), what) == instance_state::STOPPED ? outcome<void>{} : done;
 }
 
+// An instance returns its volumes just after its stop. The target blocklists what is still attached afterwards.
+void release_after_stop(storage_driver& driver, const volume_id& volume) {
+  constexpr std::chrono::milliseconds first_pause{5}, last_pause{2000};
+  for (auto pause = first_pause; pause < last_pause && !driver.release_volume(volume); pause *= 2)
+    completion{}.wait(pause);
+}
+
 /// Ends the paused VM here, and confirms that to the target. Without the confirmation, it stays paused there.
-outcome<void> hand_over_vm(services& with, transfer_link& to, const outgoing& what, bool is_stop_awaited) {
-  bool confirms_early = is_stop_awaited && !what.departs;
+outcome<void> hand_over_vm(services& with, transfer_link& to, const outgoing& what, const handover_terms& terms) {
+  bool confirms_early = terms.awaits_stop && !what.departs;
   saga_step abandon{"instance.halt", {{"project", what.project}, {"name", what.name}, {"action", "abandon"}}};
   auto ended = what.departs ? outcome<void>{} : run_one_step(with, abandon);
   if (ended && !confirms_early) ended = stop_migrated_vm(with, what);
+  for (const auto& [driver, volume] : terms.shared)
+    if (ended && driver->traits().mounts) release_after_stop(*driver, volume);
   ended ? static_cast<void>(to.accept()) : to.refuse(ended.error());
   return ended && confirms_early ? stop_migrated_vm(with, what) : ended;
 }
@@ -265,7 +275,7 @@ outcome<pins_ptr> transfers::pin_source(const send_order& order) const {
 }
 
 outcome<void> transfers::send_pinned(const std::string& operation, transfer_link& to, const outgoing& what,
-                                     const pins_ptr& pins, std::function<void()> stop_awaited) {
+                                     const pins_ptr& pins, handover_terms& terms) {
   auto url = what.custom ? place_of(*what.custom).url() : "/1.0/instances/" + what.name;
   auto warn_of_idmap = [&](const std::string& idmap) {
     raise_warning(with_, idmap_lost, what.project, url,
@@ -304,7 +314,7 @@ outcome<void> transfers::send_pinned(const std::string& operation, transfer_link
                      stop,
                      [&](const memory_progress& now) { reporter->show_memory(what.name, now); },
                      [&] { reporter->note_pause(); },
-                     std::move(stop_awaited)};
+                     terms};
   auto sent = send_instance(to, what, rsync_, with_.io, report);
   if (sent) reporter->show_downtime();
   // A move between members starts it itself, wherever it is.
@@ -330,10 +340,10 @@ outcome<void> transfers::send_now(const std::string& operation, transfer_link& t
     to.refuse(what.error());
     return tl::unexpected{what.error()};
   }
-  bool is_stop_awaited = false;
-  auto sent = send_pinned(operation, to, *what, std::exchange(*pins, nullptr), [&] { is_stop_awaited = true; });
+  handover_terms terms;
+  auto sent = send_pinned(operation, to, *what, std::exchange(*pins, nullptr), terms);
   if (sent && !what->live()) return sent;
-  if (sent) return hand_over_vm(with_, to, *what, is_stop_awaited);
+  if (sent) return hand_over_vm(with_, to, *what, terms);
   auto why = to.explain(sent.error());
   to.refuse(why);
   return tl::unexpected{why};
@@ -407,8 +417,12 @@ void transfers::expect(const step_act& act, const std::shared_ptr<transfer_link>
   std::set<std::string> created;
   for (auto& [device, is_mirrored] : following_disks(act.step()))
     if (is_mirrored) created.insert(device);
+  auto await_source = [from] {
+    return from->control().receive(end_time).and_then([](auto&& said) { return decode_verdict(said.data); });
+  };
   machine_states::of(with_.driver(schema::InstanceType::VIRTUAL_MACHINE))
-      ->expect(key_in(act.step()), {std::move(machine), ready, std::move(created)});
+      ->expect(key_in(act.step()),
+               {std::move(machine), ready, std::move(created), shared_disks(act.step()), await_source});
 }
 
 // The link is still there unless the daemon was started anew: then its end tells the sender.

@@ -48,7 +48,7 @@ private:
   outcome<pins_ptr> pin_source(const send_order& order) const;
   outcome<void> send_now(const std::string& operation, transfer_link& to, const send_order& order);
   outcome<void> send_pinned(const std::string& operation, transfer_link& to, const outgoing& what, const pins_ptr& pins,
-                            std::function<void()> stop_awaited);
+                            handover_terms& terms);
   void expect(const step_act& act, const std::shared_ptr<transfer_link>& from, std::string machine);
   outcome<void> check_heard(const step_act& act, bool heard) const;
 

@@ -93,6 +93,10 @@ outcome<void> volume_receiver::check_offer() const {
 
 outcome<transfer_header> volume_receiver::read_offer() {
   offer_ = TRY(decode_header(TRY(from_.control().receive(header_time)).data));
+  if (step_.args.contains("disk_holder")) {
+    offer_.snapshots.clear();
+    offer_.snapshot_names.clear();
+  }
   TRY(check_offer());
   idmaps_[""] = get(step_.args, "idmap", offer_.idmap);
   for (auto& each : offer_.snapshots) {
@@ -123,6 +127,7 @@ outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& 
   out.rounds = offer_.rounds && offer_.confirmed && kind_ == backup_kind::container;
   out.mirrors = is_mirrored_;
   out.awaits_stop = is_live_;
+  out.shares_disk = step_.args.contains("disk_holder");
   for (auto& disk : following_disks(step_)) out.volumes.push_back(disk.first);
   out.index_version = std::min(offer_.index_version, index_version_max);
   out.snapshot_names = wanted;
@@ -201,6 +206,7 @@ outcome<void> volume_receiver::fill_tree(new_volume& into, rsync_session session
 outcome<void> volume_receiver::fill_with_disk(new_volume& into, const rsync_session& session, bool runs) const {
   if (kind_ == backup_kind::machine)
     TRY(session.run(rsync_session::way::receive, TRY(open_directory(into.directory())), from_.data()));
+  if (step_.args.contains("disk_holder")) return {};
   // LXD does not say how large a custom volume is. Its config does.
   auto size = offer_.disk_size > 0
                   ? offer_.disk_size
@@ -220,6 +226,7 @@ outcome<void> volume_receiver::receive_plain(const incoming_volume& volume, cons
   auto request = volume_request_of(step_);
   request.is_vm = kind_ == backup_kind::machine;
   request.base = base_;
+  request.disk_holder = get(step_.args, "disk_holder");
   auto begun = TRY(at_.driver.begin_volume(into, request));
   if (!begun) return fail(fault::already_exists, "The volume " + into.kind + '/' + into.name + " already exists");
   bool has_disk = layout_of(kind_).has_disk, is_current = volume.snapshot.empty();

@@ -148,6 +148,7 @@ std::string encode(const transfer_header& header) {
   if (header.rounds) out.set_rounds(true);
   if (header.mirrors) out.set_mirrors(true);
   if (header.awaits_stop) out.set_awaits_stop(true);
+  if (header.shares_disk) out.set_shares_disk(true);
   for (auto& device : header.volumes) out.add_volumes(device);
   out.set_index_version(header.index_version);
   return out.SerializeAsString();
@@ -187,6 +188,7 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   out.rounds = in.rounds();
   out.mirrors = in.mirrors();
   out.awaits_stop = in.awaits_stop();
+  out.shares_disk = in.shares_disk();
   out.volumes.assign(in.volumes().begin(), in.volumes().end());
   out.idmap = read_idmap(in);
   out.index_version = in.index_version();

@@ -34,7 +34,7 @@ struct transfer_header {
   unsigned index_version = 0;
   bool rounds = false, mirrors = false; // see migration.proto, as for the members below
   std::vector<std::string> volumes = {};
-  bool awaits_stop = false;
+  bool awaits_stop = false, shares_disk = false;
 };
 
 constexpr unsigned index_version_max = 1;

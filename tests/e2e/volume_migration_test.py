@@ -244,8 +244,6 @@ class BetweenMembers(Volumes, ClusterTest):
         name = self.with_file(b"stays")
         move = lambda to: self.refusal("POST", f"{VOLUMES}/{name}?target={to}", {"migration": True, "source": {"location": "m1"}})
         self.assertIn("already on that member", move("m1"))
-        self.must("POST", f"{VOLUMES}/{name}/backups", {"name": "kept"})
-        self.assertIn("has backups", move("m2"))
         user = self.fresh("c")
         self.m1.create(user, "m1")
         self.attach(user, name)
