@@ -17,7 +17,8 @@ constexpr uint16_t default_metrics_port = 9100;
 /// Where to listen: a numeric IP address and a port.
 struct listen_address {
   sockaddr_storage socket{};
-  std::string text; // "10.0.0.1:8443", "[::]:8443"
+  std::string text;           // "10.0.0.1:8443", "[::]:8443"
+  bool may_be_absent = false; // the host may get it later
 
   bool is_wildcard() const; // every address of the host
   uint16_t port() const;

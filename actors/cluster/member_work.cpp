@@ -41,10 +41,12 @@ outcome<void> push_to_member(job_context& job, member_id from, const pushed_data
                              const member_reply& arrival) {
   auto target = find_member(job.with.db.read(), to);
   if (!target) return fail(fault::not_found, "The other member has left the cluster");
+  auto named = arrival.read([](auto waiting) { return text(waiting.getAddress()); });
   auto address = [&](auto post) {
     post.setMigration(true);
     auto into = post.initTarget();
-    into.setOperation("https://" + target->address + "/1.0/operations/" + operation_in(arrival));
+    into.setOperation("https://" + (named.empty() ? target->address : named) + "/1.0/operations/" +
+                      operation_in(arrival));
     into.setCertificate(cluster_certificate(job.with.db.read()));
     arrival.read([&](schema::MemberReply::Reader waiting) { into.setSecrets(waiting.getSecrets()); });
     return post;
@@ -70,6 +72,8 @@ outcome<void> push_to_member(job_context& job, member_id from, const pushed_data
   if (!arrived) cancel(from, *sending);
   static_cast<void>(
       job.await_at(from, operation_in(*sending), on_cancel::finish, false)); // it reads the volumes until it ends
+  if (!arrived && !named.empty())
+    arrived.error().message += " (cluster.migration_address of " + target->name + " is " + named + ')';
   return arrived;
 }
 

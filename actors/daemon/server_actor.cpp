@@ -21,8 +21,8 @@ namespace {
 
 constexpr std::string_view password_key = "core.trust_password";
 constexpr std::string_view member_address_key = "cluster.https_address";
-constexpr std::string_view address_keys[] = {member_address_key, "core.https_address", "core.bus_address",
-                                             "core.metrics_address"};
+constexpr std::string_view address_keys[] = {member_address_key, "cluster.migration_address", "core.https_address",
+                                             "core.bus_address", "core.metrics_address"};
 constexpr std::string_view authority_key = "core.trust_ca_certificates";
 constexpr std::string_view proxy_key = "core.https_trusted_proxy";
 

@@ -2,9 +2,11 @@
 
 #include "actors/archives/recovery.hpp"
 #include "actors/cloud/cloud.hpp"
+#include "actors/cluster/addresses.hpp"
 #include "actors/cluster/follower.hpp"
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/moves.hpp"
+#include "actors/config/server_keys.hpp"
 #include "actors/daemon/server.hpp"
 #include "actors/instances/instances.hpp"
 #include "actors/messaging/pool_drivers.hpp"
@@ -56,12 +58,15 @@ struct served_request {
 
   using open_streams = std::function<migration_secrets(const operation_record&)>;
   void begin(role whom, question<operation_record> request, open_streams open = {}) const {
+    auto address = member_address(server_text(with.db.read(), "cluster.migration_address")).value_or("");
     ask<operation_record>(
-        whom, std::move(request), [then = then, open = std::move(open)](const outcome<operation_record>& begun) {
+        whom, std::move(request),
+        [then = then, open = std::move(open), address](const outcome<operation_record>& begun) {
           if (!begun) return then(tl::unexpected{begun.error()});
           auto secrets = open ? open(*begun) : migration_secrets{};
           then(member_reply::make([&](schema::MemberReply::Builder reply) {
             reply.setOperation(id_of(*begun));
+            reply.setAddress(address);
             fill(reply.initSecrets(static_cast<unsigned>(secrets.size())), config_map{secrets.begin(), secrets.end()});
           }));
         });

@@ -77,6 +77,7 @@ outcome<unique_fd> listen_tcp(const listen_address& where, std::span<const int> 
   if (!made) return fail_errno(errno, "Cannot create a socket for " + where.text);
   set(made.get(), SOL_SOCKET, SO_REUSEADDR, 1); // connections of before may linger
   if (v6) set(made.get(), IPPROTO_IPV6, IPV6_V6ONLY, 0);
+  if (where.may_be_absent) set(made.get(), IPPROTO_IP, IP_FREEBIND, 1);
   auto size = static_cast<socklen_t>(v6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in));
   auto try_it = [&] { // the kernel looks for others at both calls
     return ::bind(made.get(), reinterpret_cast<const sockaddr*>(&where.socket), size) == 0 &&

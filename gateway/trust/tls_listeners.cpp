@@ -19,7 +19,7 @@
 namespace troupe {
 namespace {
 
-constexpr std::string_view member_key = "cluster.https_address"; // one more address of the door for HTTPS
+constexpr std::string_view member_keys[] = {"cluster.https_address", "cluster.migration_address"}; // also serve HTTPS
 constexpr std::string_view proxy_key = "core.https_trusted_proxy";
 
 struct door_row {
@@ -159,7 +159,7 @@ outcome<void> tls_listeners::add(door& to, const std::vector<listen_address>& wa
 }
 
 outcome<void> tls_listeners::listen(std::string_view key, const std::string& addresses) {
-  if (key == member_key) key = door_rows[0].key;
+  if (std::ranges::count(member_keys, key) > 0) key = door_rows[0].key;
   auto row = std::find_if(std::begin(door_rows), std::end(door_rows), [&](auto& each) { return each.key == key; });
   if (row == std::end(door_rows)) return fail(fault::internal, "Nothing listens at " + std::string{key});
   auto wanted = parse_listen_addresses(addresses, row->port);
@@ -172,7 +172,9 @@ outcome<void> tls_listeners::listen(std::string_view key, const std::string& add
 
 void tls_listeners::apply(door& to, const std::vector<listen_address>& wanted) {
   for (auto& one : wanted)
-    if (auto done = add(to, {one}); !done) log().error("{}", done.error().message);
+    if (auto done = add(to, {one}); !done)
+      log().error("{}{}", done.error().message,
+                  add(to, {{one.socket, one.text, true}}) ? "; it is served when the host gets it" : "");
   if (!to.server) return;
   std::erase_if(to.now, [&](const listen_address& one) {
     bool old = !contains(wanted, one);
@@ -188,10 +190,12 @@ void tls_listeners::apply() {
   if (cluster_keys_ != cluster_keys_in(records))
     if (auto done = renew_identity(); !done) log().error("{}", done.error().message);
   for (size_t i = 0; i < tls_doors; ++i) {
-    auto addresses = server_text(records, door_rows[i].key), more = i == 0 ? server_text(records, member_key) : "";
-    if (!more.empty() && more != addresses) addresses += (addresses.empty() ? "" : ",") + more;
-    auto wanted = parse_listen_addresses(addresses, door_rows[i].port);
-    if (wanted && doors_[i].make) apply(doors_[i], *wanted);
+    std::vector<listen_address> wanted; // the keys may name an address twice
+    for (auto key : {door_rows[i].key, member_keys[0], member_keys[1]})
+      if (auto more = parse_listen_addresses(server_text(records, key), door_rows[i].port);
+          more && (i == 0 || key == door_rows[i].key))
+        wanted.insert(wanted.end(), more->begin(), more->end());
+    if (doors_[i].make) apply(doors_[i], wanted);
   }
   publish();
 }
