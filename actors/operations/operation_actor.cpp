@@ -284,6 +284,10 @@ answers<void> cancel(const operation_ptr& op) {
   auto& step = op->before[op->at];
   if (how != effect::AFTER_STEP)
     send(op->self, op->with.find(find_step_kind(step.kind)->performer), step_interrupt{id_of(op->record), step});
+  else if (auto receive = std::ranges::find(op->before, "instance.receive", &saga_step::kind);
+           receive != op->before.end())
+    send(op->self, op->with.find(find_step_kind(receive->kind)->performer),
+         step_interrupt{id_of(op->record), *receive}); // a VM's memory still arrives
   return promise;
 }
 
