@@ -144,9 +144,10 @@ outcome<void> want_no_changes(const invocation& call) {
   return call.flag("--no-profiles") ? call.misuse(std::string{"--no-profiles"} + refused_change) : outcome<void>{};
 }
 
-bool moves_live(const invocation& call, const json& instance) {
+bool moves_live(const invocation& call, const json& instance, bool to_member = false) {
+  auto status = instance.value("status", "");
   return !call.flag("--stateless") && instance.value("type", "") == "virtual-machine" &&
-         instance.value("status", "") == "Running" &&
+         (status == "Running" || status == "Ready" || (to_member && status == "Frozen")) &&
          is_true(instance.value("/expanded_config/migration.stateful"_json_pointer, ""));
 }
 
@@ -163,7 +164,8 @@ outcome<void> move_here(const invocation& call, const interrupt& stop, const cop
     if (other_project) body["project"] = plan.to.project;
   }
   // To another member, the server stops any other running instance, and starts it again.
-  if (call.flag("--target") || !pool.empty()) body["live"] = moves_live(call, TRY(look_at_source(plan, stop)));
+  if (call.flag("--target") || !pool.empty())
+    body["live"] = moves_live(call, TRY(look_at_source(plan, stop)), pool.empty());
   return do_task(plan.from, stop, "Moving " + plan.source, "POST",
                  plan.from.targeted(call).url("/1.0/instances/" + percent_encoded(plan.source)), body)
       .map([](auto&&) {});
