@@ -1,6 +1,8 @@
 #include "actors/cloud/member_share.hpp"
+#include "actors/cluster/lease.hpp"
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/membership.hpp"
+#include "actors/cluster/shutdown_evacuation.hpp"
 #include "actors/devices/hardware.hpp"
 #include "actors/events/event_log.hpp"
 #include "actors/instances/adoption.hpp"
@@ -119,10 +121,12 @@ void wait_for_the_end(const sigset_t& signals, equipment& has, services& with) {
          : log().error("{}; keeping the old certificates", done.error().message);
   }
   if (number == SIGPWR) {
+    ask_and_wait(with.system, with.find(role::moves), host_shuts_down{});
     log().info("The host is shutting down: stopping instances");
     stop_instances(with);
     return cloud::stop_services_with_host(has.tree.cloud);
   }
+  ask_and_wait(with.system, with.find(role::lease), extend_lease{});
   *with.is_stopping = true;
   log().info("Signal {}: stopping; instances keep running", number);
 }

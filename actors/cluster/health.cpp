@@ -1,6 +1,7 @@
 #include "actors/cluster/health.hpp"
 
 #include "actors/cluster/addresses.hpp"
+#include "actors/cluster/lost_pools.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "messages/far_time.hpp"
@@ -91,6 +92,11 @@ health_facts examine_cluster(const snapshot& records, const cluster_view& seen) 
                             "The cluster certificate is valid until " +
                                 to_rfc3339(time_of_seconds(out.certificate_ends)) +
                                 "; run \"troupe cluster update-certificate\""});
+  for (const auto& member : all_members(records))
+    if (auto pools = pools_lost_by(records, member.id); member.online && !pools.empty())
+      out.problems.push_back({&warnings::pool_unavailable, member.name,
+                              "Cluster member \"" + member.name + "\" cannot reach the storage pool " + pools.front() +
+                                  ", which other members reach"});
   add_own_problems(out, records, seen);
   return out;
 }

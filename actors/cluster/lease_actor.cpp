@@ -1,6 +1,7 @@
 #include "actors/cluster/lease.hpp"
 
 #include "actors/cluster/lease_fencing.hpp"
+#include "actors/cluster/lost_pools.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/instances/host_power.hpp"
 #include "actors/instances/instance.hpp"
@@ -17,6 +18,7 @@
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_taking.hpp"
 #include "backends/storage/shared_volumes.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/process.hpp"
 
@@ -32,6 +34,10 @@ struct lease_tick { // INTERNAL
 constexpr int64_t lease_seconds_min = 10; // a few elections fit into it
 constexpr int renewals_per_lease = 10;
 constexpr fence::time failure_pause{500};
+constexpr int64_t restart_lease_seconds = 400; // of which five minutes are usable
+constexpr fence::time extension_patience{3000};
+// When Ceph itself fails or returns, the members notice it at different times.
+constexpr fence::time lost_pool_grace{20'000};
 
 // The last quarter is for the instances to die, and for clocks that run at different speeds.
 fence::time usable_part(int64_t seconds) { return fence::time{seconds * 750}; }
@@ -51,6 +57,8 @@ struct lease_data {
   lease_fencing fencing = {};
   std::optional<std::string> fencing_problem = {}; // of the warning
   int arming_rounds = 0;
+  std::optional<fence::time> pool_lost_at = {};
+  std::function<void()> on_extended = {}; // set once the daemon is stopping
 };
 using lease_ptr = std::shared_ptr<lease_data>;
 using lease_then = std::function<void(const outcome<void>&)>;
@@ -211,6 +219,7 @@ void end_round(const lease_ptr& me, fence::time next_at, const outcome<void>& do
     for (auto& go_on : std::exchange(me->want_lease, {})) go_on();
   }
   if (std::exchange(me->look_again, false) && done) return keep_lease(me);
+  if (me->on_extended) me->on_extended();
   send_later(me->self, done ? std::max(next_at - fence::now(), fence::time{}) : failure_pause, lease_tick{++me->round});
 }
 
@@ -224,7 +233,8 @@ void in_order(std::vector<std::function<void(const lease_then&)>> steps, const l
 
 // The fence stands before the cluster hears of a lease, and never further than the shortest lease that the cluster may
 // have heard of. It moves on only after the commit, from the time before it.
-void renew(const lease_ptr& me, int64_t seconds) {
+void renew(const lease_ptr& me, int64_t usual_seconds) {
+  auto seconds = me->on_extended && usual_seconds > 0 ? std::max(usual_seconds, restart_lease_seconds) : usual_seconds;
   auto begun = fence::now(), until = begun + usable_part(seconds);
   auto on_disk = [me](auto work) {
     return [me, work](const lease_then& then) { on_thread_of(me->threads, me->self, work, then); };
@@ -233,7 +243,7 @@ void renew(const lease_ptr& me, int64_t seconds) {
     auto now = around.deadline();
     return seconds > 0 && (!now || *now > until) ? around.set_deadline(until) : outcome<void>{};
   };
-  auto look_at_fencing = [me, seconds](const lease_then& then) {
+  auto look_at_fencing = [me, seconds = usual_seconds](const lease_then& then) {
     auto look = [&with = me->with, seconds]() -> outcome<lease_fencing> {
       return check_fencing(with.db, with.dir, seconds);
     };
@@ -264,11 +274,20 @@ void renew(const lease_ptr& me, int64_t seconds) {
            std::bind_front(end_round, me, begun + pause));
 }
 
+// The instances then end and fail over as if the member were offline, and Ceph blocklists their clients.
+bool gives_up_lease(const lease_ptr& me, const snapshot& records) {
+  me->pool_lost_at =
+      needs_failover_for_pools(records) ? std::optional{me->pool_lost_at.value_or(fence::now())} : std::nullopt;
+  return me->pool_lost_at && fence::now() - *me->pool_lost_at >= lost_pool_grace;
+}
+
 void keep_lease(const lease_ptr& me) {
   if (me->renewing) return void(me->look_again = true);
   auto records = me->with.db.read();
   if (is_clustered(records) && !me->with.cluster->now().current) return;
   auto seconds = lease_seconds(records);
+  if (seconds > 0 && gives_up_lease(me, records))
+    return end_round(me, {}, fail(fault::unavailable, "It has lost a storage pool that other members reach"));
   if (seconds > 0 || find_lease(records, own_member(records)) || me->around.deadline()) return renew(me, seconds);
   if (has_shared_pool(records) && start_those_gone_down(me))
     send_later(me->self, failure_pause, lease_tick{++me->round});
@@ -291,11 +310,18 @@ outcome<void> on_shared_volumes(const services& with, const saga_step& step) {
   auto* shared = (*driver)->shared();
   if (!shared) return fail(fault::unsupported, "The instance's storage pool is not shared");
   auto holders = words_of(get(step.args, "holders")), volumes = words_of(get(step.args, "volumes"));
-  if (step.kind == "instance.reach") return shared->check_takeover(holders, volume_named(volumes.at(0)));
+  auto main = volume_named(volumes.at(0));
+  auto own = holder_of(with.db.read(), own_member(with.db.read()), step.args.at("pool"));
+  if (step.kind == "instance.reach") {
+    // The target of a live migration from here was lost before it had destroyed this member's twin.
+    if (std::ranges::count(holders, own) > 0) TRY((*driver)->destroy_twin(own, holders.front(), main));
+    return shared->check_takeover(holders, main);
+  }
   if (auto custom = is_custom_step(step) ? own_volume(with.db.read(), taken_key(step)) : std::nullopt)
     volumes = volume_with_snapshots(with.db.read(), *custom);
   for (auto& volume : volumes)
     if (auto taken = shared->take_over(holders, volume_named(volume)); !taken) return taken;
+  for (const auto& holder : holders) TRY((*driver)->destroy_twin(holder, own, main));
   return {};
 }
 
@@ -350,6 +376,16 @@ caf::behavior lease(caf::event_based_actor* self, services& with, blocking_pool&
         for (auto& go_on : std::exchange(me->want_records, {})) go_on();
       },
       [me](const records_changed&) { keep_lease(me); },
+      [me](extend_lease) -> answers<void> {
+        if (!me->around.deadline() || me->with.cluster->now().leader == 0) return {};
+        auto promise = promise_of(me->self);
+        me->on_extended = [promise, is_answered = std::make_shared<bool>()] {
+          if (!std::exchange(*is_answered, true)) promise.deliver();
+        };
+        send_later(me->self, extension_patience, resume{me->on_extended});
+        keep_lease(me);
+        return promise;
+      },
       [me](lease_tick tick) {
         if (tick.round == me->round) keep_lease(me);
       },

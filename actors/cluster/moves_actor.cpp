@@ -5,6 +5,7 @@
 #include "actors/cluster/job_requests.hpp"
 #include "actors/cluster/load_monitor.hpp"
 #include "actors/cluster/rebalancing.hpp"
+#include "actors/cluster/shutdown_evacuation.hpp"
 #include "actors/cluster/volume_journey.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/operations/consequences.hpp"
@@ -151,7 +152,14 @@ caf::behavior moves(caf::event_based_actor* self, services& with) {
   me->jobs = job_set::make(self, with, role::moves, resume_job, [me] { complete_abandoned_moves(me); });
   complete_abandoned_moves(me);
   watch_load(me);
+  me->jobs->spawn(internal_header(), [](job_context& job) {
+    if (auto done = restore_after_shutdown(job); !done)
+      log().error("This member stays evacuated: {}", done.error().message);
+  });
   handlers own{
+      [me](host_shuts_down) -> sure_promise {
+        return me->jobs->reply_with<void>(internal_header(), evacuate_for_shutdown).untyped();
+      },
       [me](const job_request& request) { return begin_job(me, request); },
       [me](const fiber_work& work) { me->jobs->spawn(internal_header(), [work](job_context&) { work.run(); }); },
       [me](const move_to_member& request) { return begin_job(me, plan_job(me->with, me->self, request)); },

@@ -1,5 +1,6 @@
 #include "actors/cluster/placement.hpp"
 
+#include "actors/cluster/lost_pools.hpp"
 #include "actors/cluster/member_groups.hpp"
 #include "actors/cluster/placement_records.hpp"
 #include "actors/config/project_keys.hpp"
@@ -73,9 +74,11 @@ std::string refusal_by_needs(const snapshot& records, const member_facts& member
   if (auto good = check_volumes_at(records, wish.project, wish.devices, member.location(), coming); !good)
     return "lacks a volume (" + good.error().message + ')';
   if (names_member(wish)) return {}; // it knows best what it has
+  auto lost = pools_lost_by(records, member.id);
   for (auto& [name, device] : wish.devices) {
     std::string pool{get(device, "pool")}, network{get(device, "network")};
     if (!pool.empty() && lacks_shared(records, member, {table::pools, pool})) return "lacks storage pool " + pool;
+    if (std::ranges::count(lost, pool) > 0) return "cannot reach storage pool " + pool;
     if (!pool.empty() &&
         has_open_warning(records, member.location(), warnings::pool_unavailable, url_of_shared({table::pools, pool})))
       return "cannot open storage pool " + pool;
