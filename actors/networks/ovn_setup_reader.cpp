@@ -137,8 +137,11 @@ std::vector<member_id> gateway_members(const snapshot& records) {
     if (std::ranges::any_of(members, is_better)) std::erase_if(members, std::not_fn(is_better));
   };
   prefer([](const member_facts& it) { return !it.is_witness; });
+  bool is_alone = std::ranges::count(members, true, &member_facts::online) == 1;
   prefer([](const member_facts& it) { return it.record.read([](auto m) { return m.getOvnChassis(); }); });
   prefer([](const member_facts& it) { return !is_evacuated(it) && it.state != member_state::LEAVING; });
+  // A chassis that reaches no other takes itself for the one that is cut off, and claims no port that has candidates.
+  if (is_alone) prefer([](const member_facts& it) { return it.online; });
   std::vector<member_id> out;
   std::ranges::transform(members, std::back_inserter(out), &member_facts::id);
   return out;
