@@ -2,7 +2,7 @@ troupe_library(actors USES troupe_runtime troupe_persist troupe_backends troupe_
 troupe_compile_fast(troupe_actors)
 troupe_thin_archives()
 troupe_prelude(troupe_actors actors <actors/prelude.hpp>)
-troupe_replaceable(cluster/membership.cpp records/records.cpp)
+troupe_replaceable(cloud/test_instances.cpp cluster/membership.cpp records/records.cpp)
 
 # The list of all TYPE_hooks.cpp, for resources/hooks.cpp.
 file(GLOB_RECURSE hooks CONFIGURE_DEPENDS *_hooks.cpp)

@@ -87,6 +87,7 @@ if(NOT TROUPE_SANITIZE)
   troupe_test(simulation_documents 600 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/sim/run.py --program $<TARGET_FILE:simulation> --documents 1-40)
   troupe_test(simulation_backups 600 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/sim/run.py --program $<TARGET_FILE:simulation> --backups 0-0)
   troupe_test(simulation_losses 600 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/sim/run.py --program $<TARGET_FILE:simulation> --losses 1-12)
+  troupe_test(simulation_damage 1200 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/sim/run.py --program $<TARGET_FILE:simulation> --damage 1-70)
   set_tests_properties(simulation PROPERTIES COST 300)
 endif()
 

@@ -2,18 +2,20 @@
 
 #include "actors/cloud/cloud_job.hpp"
 #include "actors/cloud/coordinator.hpp"
-#include "actors/cloud/disk_removal.hpp"
-#include "actors/cloud/inventory.hpp"
+#include "actors/cloud/damage.hpp"
+#include "actors/cloud/disk_plans.hpp"
+#include "actors/cloud/recovery.hpp"
 #include "actors/cloud/setup_plan.hpp"
 #include "actors/cluster/move_plans.hpp"
+#include "actors/messaging/cluster_view.hpp"
+#include "actors/records/backup_locations.hpp"
+#include "actors/records/cluster_features.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/lost_member.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "actors/records/trash_records.hpp"
 #include "backends/image/image_files.hpp"
-#include "messages/release.hpp"
 #include "messages/try.hpp"
-#include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe::cloud {
@@ -26,113 +28,10 @@ constexpr const char* state_refusals[] = {
     "The cloud is shut down; run \"troupe cloud start\" first",
     "The cloud is being deleted; repeat \"troupe cloud init --undo\""};
 
-outcome<assignment> named_member(const snapshot& records, planned_change& plan) {
-  auto& name = plan.job.request.member;
-  auto members = all_assignments(records);
-  auto found = std::ranges::find_if(members, [&](auto& one) { return name_of(records, one) == name; });
-  if (found == members.end()) return fail(fault::not_found, "The cloud has no member \"" + name + '"');
-  plan.job.members = {found->id};
-  return *found;
-}
-
-outcome<assignment> online_member(const snapshot& records, planned_change& plan) {
-  auto member = TRY(named_member(records, plan));
-  if (auto known = find_member(records, member.id); known && known->online) return member;
-  return fail(fault::wrong_state, "The member " + plan.job.request.member + " is offline");
-}
-
 void check_all_online(const snapshot& records, planned_change& plan) {
   for (auto& one : all_assignments(records))
     if (auto member = find_member(records, one.id); member && !member->online)
       plan.found.problems.push_back(member->name + " is offline");
-}
-
-// Such a member erases a disk as soon as it is marked for draining, and reports no labels.
-void check_releases_drain(const snapshot& records, findings& into) {
-  constexpr const char* last_without_drain = "1.0.39";
-  for (auto& member : all_members(records)) {
-    auto version = member.record.read([](auto m) { return text(m.getVersion()); });
-    if (!member.is_witness && version != release_version() && ::strverscmp(version.c_str(), last_without_drain) <= 0)
-      into.problems.push_back(member.name + " has Troupe " + version +
-                              ", which erases disks before their data has moved; upgrade it first");
-  }
-}
-
-// An estimate that spares a hopeless wait. An OSD that an administrator has added counts as a failure domain of its
-// own.
-outcome<void> check_space_remains(cloud_host& host, planned_change& plan, const assignments& remaining) {
-  auto space = TRY(host.ceph.space());
-  auto records = host.with.db.read();
-  auto type = wanted_layout(records, plan.spec, remaining).type;
-  std::map<int, std::string> domains;
-  for (auto& member : remaining)
-    for (auto& osd : status_of(records, member.id).osds) {
-      auto disk = std::ranges::find(member.disks, osd.uuid, &assigned_disk::uuid);
-      if (disk == member.disks.end() || disk->state > disk_state::active) space[osd.number].capacity = 0;
-      if (type == "host") domains[osd.number] = member.service_name;
-      if (type == "rack") domains[osd.number] = get(plan.spec.crush_domains, member.service_name, member.service_name);
-    }
-  uint64_t total = 0;
-  std::map<std::string, uint64_t> capacities;
-  for (auto& [number, osd] : space) {
-    total += osd.data;
-    capacities[domains.contains(number) ? domains[number] : "osd." + std::to_string(number)] += osd.capacity;
-  }
-  if (!has_space_for_copies(capacities, total, plan.spec.replicas))
-    plan.found.problems.push_back("The other disks that are up lack the space for " +
-                                  std::to_string(plan.spec.replicas) + " copies of " +
-                                  size_text(total / plan.spec.replicas) + "; add a disk first");
-  return {};
-}
-
-void add_erased_disk(planned_change& plan, const std::string& server, const std::string& path, const std::string& id) {
-  plan.destroyed.push_back({"overwrite", {"disk", "", server + ':' + path}, id, true});
-}
-
-/// Validates the removal of some disks of the plan's member, and names them. `has`: from `inventory_with_osds`.
-outcome<void> plan_erasure(cloud_host& host, planned_change& plan, const std::vector<assigned_disk>& disks,
-                           const inventory& has) {
-  auto id = plan.job.members.front();
-  auto members = all_assignments(host.with.db.read());
-  for (auto status = status_of(host.with.db.read(), id); auto& disk : disks) {
-    auto osd = osd_of(status, disk);
-    auto* device = labelled_device(has, disk);
-    add_erased_disk(plan, has.name, device ? device->path : disk.path, disk.uuid);
-    auto details = osd.number < 0 ? ""
-                                  : " (osd." + std::to_string(osd.number) +
-                                        (osd.serial.empty() ? "" : ", serial number " + osd.serial) + ')';
-    plan.found.notes.push_back(
-        has.name + ": " +
-        (device ? device->path + " is ERASED"
-                : "The disk that was added as " + disk.path + " has no readable label, and is only removed from Ceph") +
-        details);
-    for (auto& member : members) std::erase_if(member.disks, [&](auto& it) { return it.uuid == disk.uuid; });
-  }
-  if (!disks.empty()) check_releases_drain(host.with.db.read(), plan.found);
-  if (std::ranges::count(disks, disk_state::active, &assigned_disk::state) == 0) return {};
-  auto hosts = storage_hosts_of(host.with.db.read(), members);
-  auto copies = std::to_string(plan.spec.replicas) + " copies";
-  if (hosts.empty())
-    plan.found.problems.emplace_back("These are the last disks of Ceph");
-  else if (plan.job.request.force)
-    plan.found.notes.push_back("Ceph has fewer than " + copies + " until it has restored them on other disks");
-  else if (!holds_all_copies(hosts, {plan.spec.crush_type, plan.spec.replicas}))
-    plan.found.problems.push_back("The other disks have no place for all " + copies +
-                                  "; add a disk or a member first, or use --force");
-  else
-    return check_space_remains(host, plan, members);
-  return {};
-}
-
-/// Also describes the member's OSDs that are no physical disks, and the paths in `asked`.
-outcome<inventory> inventory_with_osds(const cloud_host& host, const assignment& member,
-                                       const std::vector<disk_choice>& asked = {}) {
-  names paths;
-  for (auto status = status_of(host.with.db.read(), member.id); auto& disk : member.disks)
-    paths.push_back(present_path(status, disk));
-  for (auto& one : asked)
-    if (one.path.starts_with('/')) paths.push_back(one.path);
-  return inventory_of(host, member.id, paths);
 }
 
 // ---- one function for each action
@@ -151,22 +50,30 @@ void check_unused(const snapshot& records, const std::string& url, findings& int
   if (!users.empty()) into.problems.push_back(url + " is used by " + joined(users, ", "));
 }
 
+void check_no_images(cloud_host& host, const std::string& pool, findings& into) {
+  auto images = host.ceph.rbd_images(pool);
+  if (!images) return into.problems.push_back("Ceph may hold other data: " + images.error().message);
+  std::erase_if(*images, [&](auto& name) {
+    return name == "lxd_" + pool || (name.starts_with("image_") && is_fingerprint(name.substr(6, 64))) ||
+           name.starts_with("zombie_troupe_");
+  });
+  if (!images->empty())
+    into.problems.push_back("The OSD pool " + pool + " has the RBD images " + joined(*images, ", "));
+}
+
 // Ceph may also hold pools and RBD images that an administrator has created since, and the volumes of former members.
 void check_no_foreign_pools(cloud_host& host, planned_change& plan) {
   auto pools = host.ceph.pools();
   if (!pools)
     return plan.found.problems.push_back("Ceph may hold other data, and does not answer: " + pools.error().message);
-  for (auto& pool : *pools)
-    if (!has_word("lxd_remote lxd_cephfs_meta lxd_cephfs_data device_health_metrics .mgr", pool))
-      plan.found.problems.push_back("Ceph has the OSD pool " + pool + ", which the cloud has not created");
-  auto images = std::ranges::count(*pools, "lxd_remote") > 0 ? host.ceph.rbd_images("lxd_remote") : names{};
-  if (!images) return plan.found.problems.push_back("Ceph may hold other data: " + images.error().message);
-  std::erase_if(*images, [](auto& name) {
-    return name == "lxd_lxd_remote" || (name.starts_with("image_") && is_fingerprint(name.substr(6, 64))) ||
-           name.starts_with("zombie_troupe_");
-  });
-  if (!images->empty())
-    plan.found.problems.push_back("The OSD pool lxd_remote has the RBD images " + joined(*images, ", "));
+  for (const auto& pool : *pools) {
+    if (has_word("lxd_cephfs_meta lxd_cephfs_data device_health_metrics .mgr", pool.name)) continue;
+    if (pool.name.starts_with("lxd_") &&
+        std::ranges::count(plan.spec.origin.created, "/1.0/storage-pools/" + pool.name.substr(4)) > 0)
+      check_no_images(host, pool.name, plan.found);
+    else
+      plan.found.problems.push_back("Ceph has the OSD pool " + pool.name + ", which the cloud has not created");
+  }
 }
 
 outcome<void> plan_undo(cloud_host& host, planned_change& plan) {
@@ -213,9 +120,10 @@ void note_lost_member(const snapshot& records, const member_facts& member, plann
   }
 }
 
-void note_evacuation(const snapshot& records, member_id member, findings& into) {
+void note_evacuation(const snapshot& records, member_id member, findings& into, bool needs_all = false) {
   for (const auto& one : plan_evacuation(records, member, "")) {
-    auto& note = into.notes.emplace_back("The " + title_of_resource({table::instances, one.key}));
+    auto& note = (needs_all && one.refusal ? into.problems : into.notes)
+                     .emplace_back("The " + title_of_resource({table::instances, one.key}));
     if (one.refusal)
       note += " CANNOT MOVE: " + one.refusal->message;
     else if (one.to.empty())
@@ -223,6 +131,31 @@ void note_evacuation(const snapshot& records, member_id member, findings& into) 
     else
       note += (one.restarts ? " is RESTARTED on " : " moves to ") + one.to.front().name;
   }
+}
+
+/// With those that its instances and volumes would leave there.
+names backups_stored_on(const snapshot& records, const member_facts& member) {
+  names out;
+  for (const auto& backup : backups_left_on(records, member.id)) out.push_back(backup.second);
+  for (const auto& [owners, owner] : things_at(records, member.location()))
+    for (auto where = owners == table::instances ? table::backups : table::volume_backups;
+         const auto& key : keys_of(records, where, owner + '/'))
+      if (member_with_backup(records, {where, key}) == 0) out.push_back(key);
+  return out;
+}
+
+void note_stored_data(const snapshot& records, const member_facts& member, planned_change& plan) {
+  auto& [notes, problems] = plan.found;
+  for (const auto& key : backups_stored_on(records, member))
+    plan.job.is_lost
+        ? notes.push_back("The backup " + key + " is LOST")
+        : problems.push_back("The backup " + key + " is stored on " + member.name + "; download and delete it first");
+  for (const auto& resource : things_at(records, member.location()))
+    if (resource.first != table::instances && !plan.job.is_lost)
+      notes.push_back("The " + title_of_resource(resource) +
+                      (survives_member(records, resource)
+                           ? " moves to another member"
+                           : " is on a local pool, and STOPS the removal unless it moves with a running VM"));
 }
 
 outcome<assignment> leaving_member(const snapshot& records, planned_change& plan) {
@@ -236,81 +169,96 @@ outcome<assignment> leaving_member(const snapshot& records, planned_change& plan
   if (!plan.job.is_lost && member.maintenance)
     return fail(fault::wrong_state, "The member " + name + " is in maintenance; end that first");
   if (known && plan.job.is_lost) note_lost_member(records, *known, plan);
+  if (known) note_stored_data(records, *known, plan);
   if (!plan.job.is_lost) note_evacuation(records, member.id, plan.found);
   return member;
 }
 
 outcome<void> plan_removal(cloud_host& host, planned_change& plan) {
   auto member = TRY(leaving_member(host.with.db.read(), plan));
-  if (plan.job.is_lost || member.disks.empty()) return {};
-  return plan_erasure(host, plan, member.disks, TRY(inventory_with_osds(host, member)));
-}
-
-outcome<void> plan_new_disks(cloud_host& host, planned_change& plan) {
-  auto member = TRY(online_member(host.with.db.read(), plan));
-  auto& asked = plan.job.request.disks;
-  if (!plan.spec.has_ceph) return fail(fault::unsupported, "The cloud has no Ceph");
-  if (member.maintenance || member.leaving)
-    return fail(fault::wrong_state, "The member is in maintenance, or is leaving");
-  if (asked.empty()) return fail(fault::invalid, "No disk is named");
-  names paths;
-  std::ranges::transform(asked, std::back_inserter(paths), &disk_choice::path);
-  auto has = TRY(inventory_of(host, member.id, paths));
-  for (auto& one : asked) {
-    auto* found = find_disk(has, one.path);
-    auto is_it = [&](auto& disk) { return found && !found->identity.empty() && disk.identity == found->identity; };
-    if (std::ranges::any_of(plan.job.disks, is_it) || is_it(member.local_disk))
-      return fail(fault::invalid, "The disk " + one.path + " is named twice, or belongs to the local pool");
-    auto label = found ? get(found->properties, "osd_uuid") : "";
-    auto known = std::ranges::find(member.disks, label, &assigned_disk::uuid);
-    if (known == member.disks.end()) known = std::ranges::find_if(member.disks, is_it);
-    if (known != member.disks.end() && known->state == disk_state::removed)
-      return fail(fault::busy, "The disk " + one.path + " is being removed");
-    if (known != member.disks.end() && known->state != disk_state::creating)
-      plan.found.notes.push_back(has.name + ": " + one.path + " is a disk of Ceph already, and stays with its data");
-    plan.job.disks.push_back(known != member.disks.end() ? *known : plan_disk(has, one, "Ceph", plan.found));
-    if (known != member.disks.end()) continue;
-    check_not_an_osd(host.with.db.read(), has, plan.job.disks.back(), plan);
-    add_erased_disk(plan, has.name, one.path, plan.job.disks.back().identity);
-  }
+  if (!plan.job.is_lost && plan.job.request.keep_disks)
+    return fail(fault::wrong_state, "The member is online; put it in maintenance and reinstall it first");
+  if (!plan.job.is_lost) return plan_erasure_of_all(host, plan, member);
+  for (auto status = status_of(host.with.db.read(), member.id); const auto& disk : member.disks)
+    plan.found.notes.push_back(
+        "osd." + std::to_string(osd_of(status, disk).number) + " on " + present_path(status, disk) +
+        (plan.job.request.keep_disks ? " stays in Ceph" : " is removed from Ceph, once that has all data without it"));
   return {};
 }
 
-// A disk that has failed may have no path any more, so its OSD names it too.
-outcome<void> plan_disk_removal(cloud_host& host, planned_change& plan) {
-  auto member = TRY(online_member(host.with.db.read(), plan));
-  if (plan.job.request.disks.empty()) return fail(fault::invalid, "No disk is named");
-  auto status = status_of(host.with.db.read(), member.id);
-  auto has = TRY(inventory_with_osds(host, member, plan.job.request.disks));
-  for (auto& asked : plan.job.request.disks) {
-    auto disk = TRY(resolve_disk(asked.path, member, status, has));
-    if (std::ranges::count(plan.job.disks, disk.uuid, &assigned_disk::uuid) == 0) plan.job.disks.push_back(disk);
+// Without known damage, Ceph is only catching up, and the job waits for that.
+void check_restarts(cloud_host& host, planned_change& plan, bool control, bool disks) {
+  if (plan.job.request.force || obstacles_in(host.with.db.read()).empty() || !plan.found.problems.empty()) return;
+  for (auto id : plan.job.members) {
+    auto member = find_assignment(host.with.db.read(), id).value_or(assignment{});
+    if (auto may = member.maintenance ? outcome<void>{} : check_may_stop(host, id, control, disks); !may)
+      return plan.found.problems.push_back("The cloud cannot do without " + name_of(host.with.db.read(), member) +
+                                           ": " + may.error().message);
   }
-  return plan_erasure(host, plan, plan.job.disks, has);
 }
 
 outcome<void> plan_maintenance(cloud_host& host, planned_change& plan) {
-  auto records = host.with.db.read();
-  auto member = TRY(online_member(records, plan));
-  if (plan.job.request.action == "enter-maintenance") note_evacuation(records, member.id, plan.found);
+  auto member = TRY(online_member(host.with.db.read(), plan));
+  if (plan.job.request.action != "enter-maintenance") return {};
+  note_evacuation(host.with.db.read(), member.id, plan.found);
+  check_restarts(host, plan, true, true);
   return {};
 }
 
-// This member comes last, because its upgrade interrupts the job.
-outcome<void> plan_upgrade(cloud_host& host, planned_change& plan) {
-  auto records = host.with.db.read();
+// This member comes last, because its restart interrupts the job.
+void plan_rounds(const snapshot& records, planned_change& plan) {
   check_all_online(records, plan);
-  for (auto& member : all_assignments(records))
+  for (const auto& member : all_assignments(records))
     if (member.maintenance) plan.found.problems.push_back(name_of(records, member) + " is in maintenance");
   plan.job.members = online_members(records);
   std::stable_partition(plan.job.members.begin(), plan.job.members.end(),
                         [&](auto id) { return id != own_member(records); });
+}
+
+outcome<void> plan_upgrade(cloud_host& host, planned_change& plan) {
+  plan_rounds(host.with.db.read(), plan);
+  if (plan.spec.upgrading || !plan.spec.has_ceph) return {};
+  // OSDs that wait for newer monitors start during the upgrade.
+  bool has_waiting = std::ranges::any_of(
+      plan.job.members, [&](auto id) { return status_of(host.with.db.read(), id).services.contains("osd"); });
+  check_restarts(host, plan, plan.job.members.size() >= control_members_wanted,
+                 plan.spec.crush_type != "osd" && plan.spec.replicas > 1 && !has_waiting);
+  for (auto health = TRY(host.ceph.health()); const auto& check : health.checks)
+    check.is_error ? plan.found.problems.push_back("Ceph: " + check.message +
+                                                   "; repair that, or run \"ceph health mute " + check.code + '"')
+                   : plan.found.notes.push_back("Ceph: " + check.message);
+  return {};
+}
+
+outcome<void> plan_reboot(cloud_host& host, planned_change& plan) {
+  if (plan.spec.has_control() && all_assignments(host.with.db.read()).size() < control_members_wanted)
+    return fail(fault::unsupported,
+                "A rolling reboot needs three members; run \"troupe cloud add\", or shut the cloud down for a reboot");
+  if (plan.job.request.member.empty())
+    plan_rounds(host.with.db.read(), plan);
+  else if (TRY(online_member(host.with.db.read(), plan)).maintenance)
+    plan.found.notes.push_back("The maintenance of " + plan.job.request.member + " ENDS after the reboot");
+  for (auto id : plan.job.members) note_evacuation(host.with.db.read(), id, plan.found, true);
+  check_restarts(host, plan, true, true);
   return {};
 }
 
 outcome<void> plan_power(cloud_host& host, planned_change& plan) {
-  check_all_online(host.with.db.read(), plan);
-  plan.found.notes = std::exchange(plan.found.problems, {});
+  auto records = host.with.db.read();
+  plan.found.notes = obstacles_in(records);
+  bool starts = plan.job.request.action == "start";
+  auto affected = starts ? plan.spec.stopped_instances : keys_of(records, table::instances);
+  for (const auto& key : affected)
+    if (auto spec = load<schema::InstanceSpec>(records, table::instances, key)) {
+      auto state =
+          spec->read([&](auto s) { return shown_status_of(records, s); }).read([](auto s) { return s.getState(); });
+      if (starts || state != schema::InstanceStatus::State::STOPPED)
+        plan.found.notes.push_back("The " + title_of_resource({table::instances, key}) +
+                                   (starts ? " is started"
+                                    : spec->read([](auto s) { return s.getEphemeral(); })
+                                        ? " is ephemeral, and is DELETED"
+                                        : " is STOPPED"));
+    }
   return {};
 }
 
@@ -318,20 +266,65 @@ struct action_row {
   std::string_view action, description;
   std::string_view states; // of the cloud, in which it is possible
   outcome<void> (*plan)(cloud_host&, planned_change&);
+  std::string_view needs = {}; // quorum: of the monitors; space: Ceph takes writes; format: handover_format
 };
 constexpr action_row action_rows[] = {
     {"init", "Creating cloud", "none creating ready", plan_init},
     {"undo", "Deleting cloud", "creating ready undoing", plan_undo},
-    {"add", "Adding members to cloud", "ready", plan_addition},
-    {"remove", "Removing member from cloud", "ready", plan_removal},
-    {"add-disks", "Adding disks to cloud", "ready", plan_new_disks},
-    {"remove-disks", "Removing disks from cloud", "ready", plan_disk_removal},
-    {"enter-maintenance", "Starting maintenance of cloud member", "ready", plan_maintenance},
-    {"exit-maintenance", "Ending maintenance of cloud member", "ready", plan_maintenance},
-    {"upgrade", "Upgrading cloud", "ready", plan_upgrade},
-    {"shutdown", "Shutting down cloud", "ready stopped", plan_power},
-    {"start", "Starting cloud", "ready stopped", plan_power},
+    {"add", "Adding members to cloud", "ready starting", plan_addition, "quorum space"},
+    {"remove", "Removing member from cloud", "ready starting", plan_removal, "quorum space"},
+    {"add-disks", "Adding disks to cloud", "ready starting", plan_new_disks, "quorum"},
+    {"remove-disks", "Removing disks from cloud", "ready starting", plan_disk_removal, "quorum"},
+    {"replace-disk", "Replacing disk of cloud", "ready starting", plan_disk_replacement, "quorum format"},
+    {"enter-maintenance", "Starting maintenance of cloud member", "ready", plan_maintenance, "quorum space"},
+    {"exit-maintenance", "Ending maintenance of cloud member", "ready starting", plan_maintenance, "quorum"},
+    {"upgrade", "Upgrading cloud", "ready", plan_upgrade, "quorum space"},
+    {"reboot", "Rebooting members of cloud", "ready", plan_reboot, "quorum space format"},
+    {"shutdown", "Shutting down cloud", "ready starting stopped", plan_power},
+    {"start", "Starting cloud", "ready starting stopped", plan_power, "quorum"},
+    {"recover", "Recovering cloud", "ready starting stopped", plan_recovery, "format"},
+    {"add-service", "Adding service to cloud", "ready", plan_service, "quorum space format"},
+    {"set-pool", "Choosing disks of storage pool", "ready starting", plan_pool, "quorum format"},
 };
+
+std::string state_word(const snapshot& records, const std::optional<cloud_spec>& spec) {
+  if (spec && spec->state == cloud_state::stopped && is_in_service(*spec, all_assignments(records))) return "starting";
+  return spec ? name_of(spec->state) : "none";
+}
+
+outcome<void> check_needs(cloud_host& host, const action_row& row, const planned_change& plan) {
+  constexpr std::chrono::seconds election_patience{5};
+  if (is_clustered(host.with.db.read()) && host.with.cluster->time_without_leader() > election_patience)
+    return fail(fault::unavailable, "The cluster has no quorum; start the other members, or if they are lost for good "
+                                    "run \"troupe cluster recover\"");
+  if (has_word(row.needs, "quorum") && lacks_control_quorum(host.with.db.read(), true))
+    return fail(fault::wrong_state, "This command needs Ceph's monitors and OVN's databases");
+  bool needs_space = has_word(row.needs, "space") && plan.spec.has_ceph;
+  auto full = needs_space ? host.ceph.health().map(full_ceph_advice).value_or("") : "";
+  return full.empty() ? outcome<void>{} : fail(fault::wrong_state, full);
+}
+
+// A member of an older release would drop the fields that it does not know from the records.
+outcome<void> check_releases(const snapshot& records, const action_row& row, const planned_change& plan) {
+  auto disks = plan.job.disks;
+  for (const auto& server : plan.spec.planned) std::ranges::copy(server.disks, std::back_inserter(disks));
+  bool is_new = has_word(row.needs, "format") || plan.job.request.keep_disks ||
+                std::ranges::any_of(disks, [](auto& disk) { return disk.encrypt || !disk.device_class.empty(); });
+  for (const auto& member : all_members(records))
+    if (is_new && member.record.read([](auto m) { return m.getFormat(); }) < handover_format &&
+        (member.online || row.action != "recover"))
+      return fail(fault::unsupported, "This needs a newer release on all members; upgrade " + member.name + " first");
+  return {};
+}
+
+// A sentence about the damage replaces a problem with which it begins.
+void add_advice(const snapshot& records, names& problems) {
+  if (problems.empty()) return;
+  for (const auto& sentence : obstacles_in(records)) {
+    std::erase_if(problems, [&](auto& problem) { return sentence.starts_with(problem); });
+    problems.push_back(sentence);
+  }
+}
 
 change_request normalized(change_request request) {
   auto& network = request.setup.network;
@@ -342,6 +335,25 @@ change_request normalized(change_request request) {
 }
 
 } // namespace
+
+outcome<assignment> named_member(const snapshot& records, planned_change& plan) {
+  auto& name = plan.job.request.member;
+  auto members = all_assignments(records);
+  auto found = std::ranges::find_if(members, [&](auto& one) { return name_of(records, one) == name; });
+  if (found == members.end()) return fail(fault::not_found, "The cloud has no member \"" + name + '"');
+  plan.job.members = {found->id};
+  return *found;
+}
+
+outcome<assignment> online_member(const snapshot& records, planned_change& plan) {
+  auto member = TRY(named_member(records, plan));
+  if (auto known = find_member(records, member.id); known && known->online) return member;
+  return fail(fault::wrong_state, "The member " + plan.job.request.member + " is offline");
+}
+
+void add_erased_disk(planned_change& plan, const std::string& server, const std::string& path, const std::string& id) {
+  plan.destroyed.push_back({"overwrite", {"disk", "", server + ':' + path}, id, true});
+}
 
 outcome<planned_change> plan_change(cloud_host& host, change_request request) {
   auto* row = std::ranges::find(action_rows, request.action, &action_row::action);
@@ -354,16 +366,23 @@ outcome<planned_change> plan_change(cloud_host& host, change_request request) {
   {
     auto records = host.with.db.read();
     auto spec = find_spec(records);
-    if (is_witness_here(records))
+    if (is_witness_here(records) && (spec || row->action == "init"))
       return fail(fault::wrong_state, "A witness has no part in the cloud; run this on another member");
-    if (!has_word(row->states, spec ? name_of(spec->state) : "none"))
+    if (!has_word(row->states, state_word(records, spec)))
       return spec ? fail(fault::wrong_state, state_refusals[static_cast<size_t>(spec->state)])
                   : fail(fault::not_found, "There is no cloud; create one with \"troupe cloud init\"");
     out.spec = spec.value_or(cloud_spec{});
     out.former_spec = unchanged(records, table::cloud, spec_key).value;
   }
   out.description = row->description;
-  TRY(row->plan(host, out));
+  auto done = check_needs(host, *row, out).and_then([&] { return row->plan(host, out); });
+  auto records = host.with.db.read();
+  if (!done)
+    return tl::unexpected{done.error().code == fault::wrong_state || done.error().code == fault::unavailable
+                              ? with_advice(records, done.error())
+                              : done.error()};
+  TRY(check_releases(records, *row, out));
+  add_advice(records, out.found.problems);
   out.job.request.inventories.clear();
   return out;
 }

@@ -22,6 +22,11 @@ struct planned_change {
 /// request makes no sense; what is wrong with the servers is in `found`. Blocks.
 outcome<planned_change> plan_change(cloud_host& host, change_request request);
 
+/// The member of the request, which becomes that of the job.
+outcome<assignment> named_member(const snapshot& records, planned_change& plan);
+outcome<assignment> online_member(const snapshot& records, planned_change& plan);
+void add_erased_disk(planned_change& plan, const std::string& server, const std::string& path, const std::string& id);
+
 /// A CloudPlan, without its consequences.
 nlohmann::json shown_plan(const snapshot& records, const planned_change& plan);
 

@@ -1,8 +1,10 @@
 #include "actors/cloud/change_plan.hpp"
 #include "actors/cloud/cloud.hpp"
+#include "actors/cloud/cloud_job.hpp"
 #include "actors/cloud/cloud_records.hpp"
 #include "actors/cloud/cloud_view.hpp"
 #include "actors/cloud/coordinator.hpp"
+#include "actors/cloud/damage.hpp"
 #include "actors/cloud/health_checks.hpp"
 #include "actors/cloud/inventory.hpp"
 #include "actors/cloud/job_launch.hpp"
@@ -67,7 +69,8 @@ std::shared_ptr<repair_loop> make_loop(const cloud_ptr& me, std::shared_ptr<repa
       }
       auto failing_for = steady::now() - failing_since->value_or(steady::now());
       if (!*failing_since) *failing_since = steady::now();
-      bool is_early = done.error().code == fault::unavailable && failing_for < starting_grace;
+      bool is_early =
+          (done.error().code == fault::unavailable || done.error().code == fault::busy) && failing_for < starting_grace;
       then({false, is_early ? "" : done.error().message});
       ((*alive).*slot)->start_after(std::clamp<steady::duration>(failing_for / 8, first_cloud_retry, last_cloud_retry));
     });
@@ -75,9 +78,30 @@ std::shared_ptr<repair_loop> make_loop(const cloud_ptr& me, std::shared_ptr<repa
   return std::make_shared<repair_loop>(me->host.with, me->self, repair_loop::subject{warning, "", "/1.0/cloud"}, run);
 }
 
+outcome<operation_record> begin_in_turn(const cloud_ptr& me, const change_request& asked, job_context& job) {
+  TRY(job.wait([&] { return !me->is_beginning; }));
+  me->is_beginning = true;
+  auto begun = without_exceptions([&] { return begin_job(job, *me->jobs, me->host, asked); });
+  me->is_beginning = false;
+  me->jobs->notify();
+  return begun;
+}
+
+// `cloud status` names the command, which then shows why this was refused.
+void recover_if_due(const cloud_ptr& me) {
+  auto now = me->host.with.cluster->now();
+  if (!now.current || now.leader == 0 || me->is_beginning || !needs_recovery(me->host.with.db.read()) ||
+      running_job(me->host))
+    return;
+  if (auto online = online_members(me->host.with.db.read()); online.empty() || online.front() != now.self) return;
+  me->jobs->spawn(internal_header(),
+                  [me](job_context& job) { static_cast<void>(begin_in_turn(me, {"recover"}, job)); });
+}
+
 // Neither Ceph nor OVN calls a client when it is unwell. The round after the cloud's deletion resolves the warnings.
 void schedule_health_checks(const cloud_ptr& me) {
   auto round = [me](job_context& job) {
+    recover_if_due(me);
     bool is_last = !job.records().get(table::cloud, spec_key);
     auto done = without_exceptions([&] {
       return job.blocking([&]() -> outcome<void> {
@@ -102,6 +126,7 @@ void follow_standing(const cloud_ptr& me) {
   if (!has_cloud(me)) return;
   if (!me->health) schedule_health_checks(me);
   for (auto& loop : {me->share, me->coordinator, me->installer}) loop->request_soon();
+  recover_if_due(me);
 }
 
 void follow_cloud_records(const cloud_ptr& me, const std::set<record_key>& changed) {
@@ -129,15 +154,6 @@ reply_promise<Reply> answer_from_thread(const cloud_ptr& me, Work work) {
   });
 }
 
-outcome<operation_record> begin_in_turn(const cloud_ptr& me, const change_cloud& asked, job_context& job) {
-  TRY(job.wait([&] { return !me->is_beginning; }));
-  me->is_beginning = true;
-  auto begun = without_exceptions([&] { return begin_job(job, *me->jobs, me->host, request_in(asked.request.body)); });
-  me->is_beginning = false;
-  me->jobs->notify();
-  return begun;
-}
-
 } // namespace
 
 caf::behavior cloud_actor(caf::event_based_actor* self, cloud_host& host) {
@@ -151,7 +167,7 @@ caf::behavior cloud_actor(caf::event_based_actor* self, cloud_host& host) {
   handlers own{
       [me](standing_changed) { follow_standing(me); },
       [me](const records_changed& told) { follow_cloud_records(me, told.which); },
-      [me](service_exited) { me->share->request_soon(); },
+      [me](service_changed) { me->share->request_soon(); },
       [me](prepare_ceph_client) -> sure_promise { return answer_from_thread<void>(me, write_client_files).untyped(); },
       [me](view_cloud) {
         return answer_from_thread<view_cloud::reply_type>(
@@ -184,7 +200,8 @@ caf::behavior cloud_actor(caf::event_based_actor* self, cloud_host& host) {
         });
       },
       [me](const change_cloud& asked) {
-        return me->jobs->reply_with<operation_record>(asked.request.head, std::bind_front(begin_in_turn, me, asked));
+        return me->jobs->reply_with<operation_record>(
+            asked.request.head, std::bind_front(begin_in_turn, me, request_in(asked.request.body)));
       },
   };
   return std::move(own).with(me->jobs->messages());

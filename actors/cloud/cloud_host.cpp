@@ -4,7 +4,7 @@ namespace troupe::cloud {
 
 cloud_host::cloud_host(services& shared, founder found)
     : with{shared}, found_cluster{std::move(found)}, processes{shared.io, shared.dir, [&shared] {
-                                                                 post(shared.find(role::cloud), service_exited{});
+                                                                 post(shared.find(role::cloud), service_changed{});
                                                                }} {}
 
 } // namespace troupe::cloud

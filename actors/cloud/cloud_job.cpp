@@ -1,11 +1,14 @@
 #include "actors/cloud/cloud_job.hpp"
 
 #include "actors/cloud/coordinator.hpp"
+#include "actors/cloud/damage.hpp"
 #include "actors/daemon/server.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/resources/resources.hpp"
+#include "messages/config_key.hpp"
 #include "messages/profile.capnp.h"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe::cloud {
 namespace {
@@ -25,14 +28,19 @@ outcome<void> result_of_child(const cloud_job& job, const outcome<void>& done) {
   return !done && done.error().code == fault::cancelled ? fail(fault::busy, done.error().message) : done;
 }
 
-outcome<void> check_applied(const snapshot& records, member_id id) {
+outcome<void> check_applied(const snapshot& records, member_id id, std::string_view services) {
   auto member = find_assignment(records, id);
   if (!member) return {};
   auto status = status_of(records, id);
   auto name = name_of(records, *member);
   if (status.revision != member->revision) return not_yet("Waiting for " + name);
   if (status.problem.empty() || status.lacks_only_disks) return {};
-  return fail(status.is_fatal ? fault::invalid : fault::unavailable, name + ": " + status.problem);
+  auto problem = services.empty() || status.services.empty() ? status.problem : "";
+  for (const auto& [service, its] : status.services)
+    if (has_word(services, service)) problem = its;
+  if (problem.empty()) return {};
+  return fail(status.is_fatal && problem == status.problem ? fault::invalid : fault::unavailable,
+              name + ": " + problem);
 }
 
 bool keeps_control_quorum(const snapshot& records, member_id without) {
@@ -80,13 +88,19 @@ outcome<void> cloud_job::retry(seconds patience, const std::function<outcome<voi
   return context.retry(patience, [&] { return try_once(attempt); });
 }
 
-outcome<void> cloud_job::await_members(const std::vector<member_id>& members) const {
-  return await(services_patience, [&](const snapshot& now) {
+outcome<void> cloud_job::await_members(const std::vector<member_id>& members, std::string_view services,
+                                       seconds patience) const {
+  return await(patience, [&](const snapshot& now) {
     outcome<void> first;
     for (auto id : members)
-      if (auto done = check_applied(now, id); !done && (first || !may_pass(done))) first = done;
+      if (auto done = check_applied(now, id, services); !done && (first || !may_pass(done))) first = done;
     return first;
   });
+}
+
+outcome<void> cloud_job::await_started(const std::vector<member_id>& members, std::string_view services) const {
+  constexpr auto start_patience = 60s;
+  return await_members(members, {}, start_patience) ? outcome<void>{} : await_members(members, services);
 }
 
 outcome<member_reply> cloud_job::send(member_id whom, member_request request) const {
@@ -146,7 +160,11 @@ cloud_steps steps_of(const snapshot& records, const cloud_spec& spec, const job_
   if (action == "init" || action == "add") return setup_steps(spec, job);
   if (action == "undo") return undo_steps();
   if (action == "remove") return removal_steps(job);
-  if (action.ends_with("-disks")) return disk_steps(job);
+  if (action == "reboot") return reboot_steps(records, job);
+  if (action == "recover") return recovery_steps();
+  if (action == "add-service") return service_steps(job);
+  if (action == "set-pool") return pool_steps(job);
+  if (action.ends_with("-disks") || action == "replace-disk") return disk_steps(job);
   if (action.ends_with("-maintenance")) return maintenance_steps(job);
   if (action == "upgrade") return upgrade_steps(records, job);
   return action == "shutdown" ? shutdown_steps() : start_steps();
@@ -197,7 +215,7 @@ outcome<void> await_coordinator(const cloud_job& job) {
     auto is_changing = [](auto& one) {
       return one.control != control_role::none && one.control != control_role::active;
     };
-    if (spec.has_control() && spec.state == cloud_state::ready &&
+    if (spec.has_control() && is_in_service(spec, members) &&
         (std::ranges::any_of(members, is_changing) || next_control_change(control_facts_of(records, members))))
       return not_yet("Moving the monitors and database servers");
     if (spec.has_ceph && wanted_layout(records, spec, members) != ceph_layout{spec.crush_type, spec.replicas})
@@ -206,18 +224,37 @@ outcome<void> await_coordinator(const cloud_job& job) {
   });
 }
 
+outcome<void> check_may_stop(cloud_host& host, member_id member, bool control, bool disks) {
+  auto& db = host.with.db;
+  auto own = find_assignment(db.read(), member).value_or(assignment{});
+  if (control && own.control != control_role::none) {
+    if (!keeps_control_quorum(db.read(), member))
+      return not_yet(std::string{"The monitors and database servers would lose their quorum"} +
+                     (all_assignments(db.read()).size() < control_members_wanted
+                          ? R"(; run "troupe cloud add", or use --force)"
+                          : ""));
+    if (find_spec(db.read()).value_or(cloud_spec{}).has_ceph) TRY(host.ceph.check_may_stop(own.service_name));
+  }
+  std::vector<int> osds;
+  for (const auto& osd : status_of(db.read(), member).osds)
+    if (osd.number >= 0) osds.push_back(osd.number);
+  return disks && !osds.empty() ? host.ceph.check_may_stop(osds) : outcome<void>{};
+}
+
+// The member before may need long to catch up.
 outcome<void> await_may_stop(const cloud_job& job, member_id member, bool control, bool disks) {
-  return job.retry(step_patience, [&]() -> outcome<void> {
-    auto own = find_assignment(job.records(), member).value_or(assignment{});
-    if (control && own.control != control_role::none) {
-      if (!keeps_control_quorum(job.records(), member))
-        return not_yet("The monitors and database servers would lose their quorum");
-      if (job.spec().has_ceph) TRY(job.in_ceph([&](auto& ceph) { return ceph.check_may_stop(own.service_name); }));
-    }
-    std::vector<int> osds;
-    for (auto& osd : status_of(job.records(), member).osds) osds.push_back(osd.number);
-    return disks ? job.in_ceph([&](auto& ceph) { return ceph.check_may_stop(osds); }) : outcome<void>{};
+  return job.retry(member == job.record.members.front() ? step_patience : 3600s, [&] {
+    return job.context.blocking([&] { return check_may_stop(job.host, member, control, disks); });
   });
+}
+
+outcome<void> check_ceph_pools(const cloud_job& job, member_id member) {
+  auto reply = TRY(job.ask(member, {}, [](request_builder to) { to.setUnavailablePools(); }));
+  for (auto& name : reply.read([](auto got) { return to_vector(got.getPools()); }))
+    if (auto pool = load<schema::PoolSpec>(job.records(), table::pools, name);
+        pool && pool->read([](auto spec) { return view(spec.getDriver()).starts_with("ceph"); }))
+      return not_yet("The pool " + name + " is not available yet");
+  return {};
 }
 
 } // namespace troupe::cloud

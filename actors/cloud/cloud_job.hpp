@@ -36,8 +36,12 @@ public:
   outcome<void> await(seconds patience, const std::function<outcome<void>(const snapshot&)>& check) const;
   /// The same at intervals, for what reports no changes, such as Ceph.
   outcome<void> retry(seconds patience, const std::function<outcome<void>()>& attempt) const;
-  /// Waits until these members run what their assignments say, but for disks that have failed.
-  outcome<void> await_members(const std::vector<member_id>& members) const;
+  /// Waits until these members run what their assignments say, but for disks that have failed. `services`: only these,
+  /// separated by spaces; see CloudMemberStatus.
+  outcome<void> await_members(const std::vector<member_id>& members, std::string_view services = {},
+                              seconds patience = std::chrono::minutes{10}) const;
+  /// Gives all services some time, and then goes on if those run.
+  outcome<void> await_started(const std::vector<member_id>& members, std::string_view services) const;
 
   /// A request about the member, instance, pool or network `name`. `choose` sets the union.
   template <class Choose>
@@ -87,6 +91,10 @@ cloud_steps maintenance_steps(const job_record& job);
 cloud_steps upgrade_steps(const snapshot& records, const job_record& job);
 cloud_steps shutdown_steps();
 cloud_steps start_steps();
+cloud_steps reboot_steps(const snapshot& records, const job_record& job);
+cloud_steps recovery_steps();
+cloud_steps service_steps(const job_record& job);
+cloud_steps pool_steps(const job_record& job);
 
 // ---- for several kinds of jobs
 
@@ -100,6 +108,14 @@ std::vector<member_id> online_members(const snapshot& records);
 outcome<void> await_coordinator(const cloud_job& job);
 /// Waits until Ceph and OVN can do without those services of that member.
 outcome<void> await_may_stop(const cloud_job& job, member_id member, bool control, bool disks);
+/// One such check. Blocks.
+outcome<void> check_may_stop(cloud_host& host, member_id member, bool control, bool disks);
+/// fault::unavailable: a pool on Ceph is not available on that member.
+outcome<void> check_ceph_pools(const cloud_job& job, member_id member);
+/// Has Ceph serve its data without the members that are lost, from a single copy if need be.
+outcome<void> serve_without_lost(const cloud_job& job);
+/// The OSD pool of one of the cloud's storage pools, which may not exist yet.
+outcome<std::string> osd_pool_of(const snapshot& records, const std::string& pool);
 
 /// `action`: evacuate or restore.
 outcome<void> change_member_state(const cloud_job& job, const member_facts& member, const char* action);

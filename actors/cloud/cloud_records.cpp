@@ -26,25 +26,28 @@ CLOUD_FIELDS(component, name, version, problem)
 CLOUD_FIELDS(host_disk, path, aliases, identity, size, contents, problem, properties)
 CLOUD_FIELDS(host_interface, name, kind, carrier, addresses, problem)
 CLOUD_FIELDS(inventory, name, version, https_address, join_refusal, replaced, kernel_datapath, components, disks, interfaces)
-CLOUD_FIELDS(disk_choice, path, wipe, encrypt)
-CLOUD_FIELDS(disk_filter, find, find_min, find_max, wipe, encrypt)
+CLOUD_FIELDS(disk_choice, path, wipe, encrypt, device_class)
+CLOUD_FIELDS(disk_filter, find, find_min, find_max, wipe, encrypt, device_class)
 CLOUD_FIELDS(server_setup, name, address, uplink, underlay, local_disk, ceph_disks)
 CLOUD_FIELDS(ceph_setup, cephfs, public_network, internal_network)
 CLOUD_FIELDS(network_setup, type, vlan, ipv4_gateway, ipv4_range, ipv6_gateway, dns_servers)
 CLOUD_FIELDS(cloud_setup, servers, local_filters, ceph_filters, ceph, network, skip_gateway_test)
-CLOUD_FIELDS(change_request, action, setup, inventories, member, disks, force, skip_install, replaces)
-CLOUD_FIELDS(assigned_disk, uuid, path, identity, wipe, state)
+CLOUD_FIELDS(change_request, action, setup, inventories, member, disks, force, skip_install, replaces, keep_disks,
+             service, pool, device_class)
+CLOUD_FIELDS(assigned_disk, uuid, path, identity, wipe, state, encrypt, device_class)
 CLOUD_FIELDS(assignment, id, server, service_name, address, ceph_address, underlay, uplink, local_disk, disks, control,
              control_serial, power, maintenance, leaving, released, was_member, https_address, installs,
-             control_restarts, disk_restarts, revision)
-CLOUD_FIELDS(osd_number, uuid, number, device, serial, problem)
+             control_restarts, disk_restarts, revision, held, inherits, keeps_disks, reboot_from)
+CLOUD_FIELDS(osd_number, uuid, number, device, serial, problem, smart, wear)
 CLOUD_FIELDS(member_status, revision, problem, is_fatal, osds, chassis, versions, installs, install_problem,
-             control_restarts, disk_restarts, lacks_only_disks)
+             control_restarts, disk_restarts, lacks_only_disks, services, boot_id, database_server, store_version,
+             recoveries)
 CLOUD_FIELDS(cloud_origin, was_clustered, config, devices, created, https_address)
 CLOUD_FIELDS(cloud_spec, state, id, setup, has_ceph, userspace, local_driver, serial, crush_type, replicas, crush_domains,
-             host_bridge, planned, origin, stopped_instances, healing_threshold, had_noout)
+             host_bridge, planned, origin, stopped_instances, healing_threshold, had_noout, upgrading, upgrade_sets_noout,
+             adding, recoveries, lowered_pools)
 CLOUD_FIELDS(cloud_secrets, monitor_key, admin_key, certificate, key)
-CLOUD_FIELDS(job_record, operation, request, members, done, disks, is_lost)
+CLOUD_FIELDS(job_record, operation, request, members, done, disks, is_lost, planned)
 #undef CLOUD_FIELDS
 // clang-format on
 
@@ -104,6 +107,17 @@ std::optional<share> own_share(const snapshot& records, const state_dir& dir) {
 std::string name_of(const snapshot& records, const assignment& member) {
   auto known = find_member(records, member.id);
   return known ? known->name : member.server;
+}
+
+bool is_in_service(const cloud_spec& spec, const assignments& members) {
+  return spec.state == cloud_state::ready ||
+         (spec.state == cloud_state::stopped &&
+          std::ranges::count(members, power_level::running, &assignment::power) > 0);
+}
+
+bool is_online(const snapshot& records, member_id id) {
+  auto member = find_member(records, id);
+  return member && member->online;
 }
 
 std::string name_of(cloud_state state) { return nlohmann::json(state); }

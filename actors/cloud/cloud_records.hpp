@@ -40,6 +40,10 @@ std::optional<share> own_share(const snapshot& records, const state_dir& dir);
 /// The member's name, or the one that it had.
 std::string name_of(const snapshot& records, const assignment& member);
 
+/// Also after a `cloud start` that has started the services, and then failed.
+bool is_in_service(const cloud_spec& spec, const assignments& members);
+bool is_online(const snapshot& records, member_id id);
+
 std::string name_of(cloud_state state);
 
 write put_record(const cloud_spec& spec);

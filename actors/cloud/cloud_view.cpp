@@ -2,6 +2,7 @@
 
 #include "actors/cloud/cloud_records.hpp"
 #include "actors/cloud/control_plan.hpp"
+#include "actors/cloud/damage.hpp"
 #include "actors/cloud/health_checks.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -34,37 +35,40 @@ names services_of(const cloud_spec& spec, const assignment& one) {
   return out;
 }
 
-json view_of_member(const snapshot& records, const cloud_spec& spec, const assignment& one, names& problems) {
+json view_of_member(const snapshot& records, const cloud_spec& spec, const assignment& one) {
   constexpr const char* disk_words[] = {"creating", "active", "draining", "removed"};
   auto status = status_of(records, one.id);
   auto name = name_of(records, one), word = status_word_of(records, one, status);
   auto disks = json::array();
   for (auto& disk : one.disks) {
     auto osd = osd_of(status, disk);
-    if (disk.state == disk_state::draining && word != "Removed" && !find_job(records))
-      problems.push_back(name + ": The removal of " + present_path(status, disk) +
-                         " was interrupted; repeat it, or keep the disk with troupe cloud disk add");
-    if (!osd.problem.empty() && word == "Degraded")
-      problems.push_back(name + ": " + osd.problem + "; if it is dead, run troupe cloud disk remove " + name + " osd." +
-                         std::to_string(osd.number) + " --force");
     disks.push_back({{"path", present_path(status, disk)},
                      {"osd", osd.number},
                      {"device", osd.device},
                      {"serial", osd.serial},
                      {"problem", osd.problem},
+                     {"encrypted", disk.encrypt},
+                     {"smart", osd.smart},
+                     {"wear", osd.wear},
                      {"state", disk_words[static_cast<size_t>(disk.state)]}});
   }
-  if (word == "Offline") problems.push_back(name + " is offline");
-  if (word == "Removed") problems.push_back(name + " is not yet removed from Ceph and OVN");
-  if (word != "Offline" && word != "Removed" && !status.problem.empty() && !status.lacks_only_disks)
-    problems.push_back(name + ": " + status.problem);
-  if (auto member = find_member(records, one.id)) {
+  if (auto member = find_member(records, one.id))
     status.versions["troupe"] = member->record.read([](auto m) { return text(m.getVersion()); });
-    if (member->address != one.address)
-      problems.push_back(name + " has another address than its services, which use " + one.host());
-  }
-  return {{"name", name},   {"address", one.host()},      {"status", word}, {"services", services_of(spec, one)},
-          {"disks", disks}, {"versions", status.versions}};
+  return {{"name", name},
+          {"address", one.host()},
+          {"status", word},
+          {"services", services_of(spec, one)},
+          {"disks", disks},
+          {"versions", status.versions},
+          {"service_problems", status.services}};
+}
+
+void add_disk_usage(json& members, const std::map<int, osd_space>& space) {
+  for (auto& member : members)
+    for (auto& disk : member["disks"])
+      if (auto osd = space.find(disk["osd"].get<int>()); osd != space.end())
+        disk.update(
+            {{"size", osd->second.size}, {"used", osd->second.used}, {"device_class", osd->second.device_class}});
 }
 
 json view_from_records(const snapshot& records, const cloud_spec& spec, names& problems) {
@@ -72,7 +76,7 @@ json view_from_records(const snapshot& records, const cloud_spec& spec, names& p
   auto assigned = all_assignments(records);
   std::set<json> versions;
   for (auto& one : assigned) {
-    members.push_back(view_of_member(records, spec, one, problems));
+    members.push_back(view_of_member(records, spec, one));
     if (members.back()["status"] == "Online") versions.insert(members.back()["versions"]);
   }
   if (versions.size() > 1) problems.emplace_back("The members have different versions; run troupe cloud upgrade");
@@ -107,13 +111,19 @@ std::optional<job_record> running_job(cloud_host& host) {
 json view_of_cloud(cloud_host& host) {
   auto spec = find_spec(host.with.db.read());
   if (!spec) return {{"state", "none"}};
-  names problems;
+  auto problems = damage_in(host.with.db.read());
   auto out = view_from_records(host.with.db.read(), *spec, problems);
   out["operation"] = running_job(host).value_or(job_record{}).operation;
-  if (spec->has_ceph && spec->state == cloud_state::ready && !is_witness_here(host.with.db.read())) {
+  if (spec->has_ceph && is_in_service(*spec, all_assignments(host.with.db.read())) &&
+      !is_witness_here(host.with.db.read())) {
     auto health = host.ceph.health();
+    if (health && std::ranges::count(health->checks, "MGR_DOWN", &ceph_check::code) == 0)
+      add_disk_usage(out["members"], host.ceph.space().value_or(std::map<int, osd_space>{}));
     if (!health) health = ceph_health{"UNREACHABLE", {{"", health.error().message}}};
     out.update({{"ceph_health", health->status}, {"ceph_bytes", health->bytes}, {"ceph_used", health->used}});
+    out["recovery"] = {
+        {"copies", health->copies}, {"pending", health->pending_copies}, {"bytes_per_second", health->recovery_rate}};
+    if (auto advice = full_ceph_advice(*health); !advice.empty()) problems.push_back(advice);
     for (const auto& check : health->checks) problems.push_back("Ceph: " + check.message);
   }
   out["problems"] = problems;

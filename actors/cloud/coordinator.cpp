@@ -29,17 +29,13 @@ presence presence_of(const snapshot& records, const assignment& one) {
   return member->online ? presence::available : now_ns() >= lost_at(records, *member) ? presence::lost : presence::away;
 }
 
-bool is_online(const snapshot& records, member_id id) {
-  auto member = find_member(records, id);
-  return member && member->online;
-}
-
 bool holds_data(const assigned_disk& disk) { return disk.state <= disk_state::active; }
 
 // It needs a database server of its own, through which it removes others.
 member_id coordinating_member(const snapshot& records, const cloud_spec& spec, const assignments& members) {
   for (auto& one : members)
-    if ((one.control == control_role::active || !spec.has_control()) && !one.maintenance && is_online(records, one.id))
+    if ((one.control == control_role::active || !spec.has_control()) && !one.maintenance && !one.held &&
+        is_online(records, one.id))
       return one.id;
   return 0;
 }
@@ -53,11 +49,16 @@ public:
   outcome<void> run() {
     for (auto& one : members_) {
       if (one.control == control_role::retiring) note(finish_retirement(one));
+      if (is_gone(one) && one.keeps_disks) {
+        if (one.control == control_role::none && !one.released) note(keep_only_disks(one));
+        continue;
+      }
       for (auto& disk : one.disks) note(remove_disk(one, disk));
       if (is_gone(one) && one.control == control_role::none && one.disks.empty()) note(forget_member(one));
     }
-    if (spec_.state == cloud_state::ready && spec_.has_control()) note(move_control());
-    if (spec_.state == cloud_state::ready && spec_.has_ovn()) note(list_northbound_servers());
+    if (spec_.has_control()) note(move_control());
+    if (!spec_.lowered_pools.empty()) note(restore_min_size());
+    if (is_in_service(spec_, members_) && spec_.has_ovn() && spec_.adding != "ovn") note(list_northbound_servers());
     if (spec_.has_ceph) note(adapt_layout());
     return result_;
   }
@@ -111,10 +112,23 @@ private:
     });
   }
 
+  outcome<void> keep_only_disks(const assignment& one) {
+    if (auto chassis = status_of(records(), one.id).chassis; !chassis.empty()) TRY(delete_chassis(chassis));
+    return edit_member(one, "cloud-member-removed", {}, [](assignment& member) { member.released = true; });
+  }
+
+  outcome<void> restore_min_size() {
+    if (!host_.ceph.check_all_active(2))
+      return fail(fault::unavailable, "min_size stays 1 until Ceph has two copies of all data");
+    for (const auto& pool : spec_.lowered_pools) TRY(host_.ceph.set_min_size(pool, 2));
+    return edit([](cloud_edit& cloud) { cloud.spec.lowered_pools.clear(); });
+  }
+
   outcome<void> move_control() {
     return edit([](cloud_edit& cloud) {
       auto next = next_control_change(control_facts_of(cloud.records, cloud.members));
-      if (!next || cloud.spec.state != cloud_state::ready) return;
+      if (!next || !is_in_service(cloud.spec, cloud.members) || std::ranges::any_of(cloud.members, &assignment::held))
+        return;
       auto* member = cloud.find(next->id);
       member->control = next->role;
       if (next->role != control_role::joining) return;
@@ -180,7 +194,9 @@ std::vector<storage_host> storage_hosts_of(const snapshot& records, const assign
 
 ceph_layout wanted_layout(const snapshot& records, const cloud_spec& spec, const assignments& members) {
   std::optional now = ceph_layout{spec.crush_type, spec.replicas};
-  return layout_for(storage_hosts_of(records, members), spec.state == cloud_state::creating ? std::nullopt : now);
+  if (std::ranges::any_of(members, &assignment::keeps_disks)) return *now;
+  return layout_for(storage_hosts_of(records, members),
+                    spec.state == cloud_state::creating || spec.adding == "ceph" ? std::nullopt : now);
 }
 
 std::optional<std::chrono::nanoseconds> time_until_lost(const snapshot& records) {
@@ -200,8 +216,9 @@ outcome<void> coordinate(cloud_host& host) {
   std::lock_guard lock{host.coordinator_mutex};
   auto now = host.with.cluster->now();
   auto spec = find_spec(host.with.db.read());
-  if (host.is_stopping || !now.current || now.leader == 0 || !spec || spec->state > cloud_state::ready) return {};
+  if (host.is_stopping || !now.current || now.leader == 0 || !spec) return {};
   auto members = all_assignments(host.with.db.read());
+  if (spec->state != cloud_state::creating && !is_in_service(*spec, members)) return {};
   if (coordinating_member(host.with.db.read(), *spec, members) != now.self) return {};
   return coordinator_run{host, std::move(*spec), std::move(members)}.run();
 }

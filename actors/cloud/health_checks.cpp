@@ -23,6 +23,13 @@ config_map problems_of_own_loss(cloud_host& host) {
   return {{member_url(name), joined(problems, "; ") + "; see troupe cluster what-if " + name}};
 }
 
+// An OSD that hangs does not exit.
+bool has_stalled_osd(cloud_host& host) {
+  auto own = status_of(host.with.db.read(), own_member(host.with.db.read())).osds;
+  auto known = own.empty() ? std::map<std::string, osd_facts>{} : host.ceph.osds();
+  return known && std::ranges::any_of(own, [&](auto& osd) { return osd.problem.empty() && !(*known)[osd.uuid].is_up; });
+}
+
 std::vector<ceph_check> failing_ceph_checks(cloud_host& host) {
   auto health = host.ceph.health();
   return health ? health->checks : std::vector<ceph_check>{{"UNREACHABLE", health.error().message, true}};
@@ -44,6 +51,22 @@ config_map health_checks::probe_ovn(const cloud_host& host) {
   return out;
 }
 
+config_map health_checks::read_smart(cloud_host& host) {
+  constexpr uint64_t rounds_between_reads = 20;
+  if (rounds_++ % rounds_between_reads == 0) smart_.clear();
+  config_map out;
+  for (auto status = status_of(host.with.db.read(), own_member(host.with.db.read())); const auto& osd : status.osds) {
+    if (osd.device.empty() || host.is_stopping) continue;
+    if (!smart_.contains(osd.uuid)) smart_[osd.uuid] = smart_of(osd.device);
+    if (auto name = "osd." + std::to_string(osd.number); smart_[osd.uuid].verdict == "failing")
+      out["/1.0/cloud/ceph/" + name] =
+          "SMART reports that " + osd.device + " (" + name + ") is failing; see troupe cloud disk replace";
+  }
+  std::lock_guard lock{host.share_mutex};
+  if (std::exchange(host.smart, smart_) != smart_) post(host.with.find(role::cloud), service_changed{});
+  return out;
+}
+
 void health_checks::run(cloud_host& host) {
   auto spec = find_spec(host.with.db.read()).value_or(cloud_spec{});
   std::map<const health_check_kind*, config_map> found;
@@ -52,6 +75,9 @@ void health_checks::run(cloud_host& host) {
     for (const auto& one : coordinates&& spec.has_ceph ? failing_ceph_checks(host) : std::vector<ceph_check>{})
       found[one.is_error ? &ceph_error : &ceph_warning]["/1.0/cloud/ceph/" + one.code] = one.code + ": " + one.message;
     if (coordinates && spec.has_ovn() && !host.is_stopping) found[&ovn_stalled] = probe_ovn(host);
+    found[&failing_disk] = read_smart(host);
+    if (spec.has_ceph && !host.is_stopping && has_stalled_osd(host))
+      post(host.with.find(role::cloud), service_changed{});
     if (!host.is_stopping) found[&no_redundancy] = problems_of_own_loss(host);
   }
   if (host.is_stopping) return;

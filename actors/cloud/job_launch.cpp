@@ -3,6 +3,7 @@
 #include "actors/cloud/change_plan.hpp"
 #include "actors/cloud/cloud_job.hpp"
 #include "actors/cloud/cloud_view.hpp"
+#include "actors/cloud/damage.hpp"
 #include "actors/messaging/settle_store.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/versioned_ids.hpp"
@@ -53,8 +54,9 @@ outcome<operation_record> begin_job(job_context& asked, job_set& jobs, cloud_hos
   if (auto running = running_job(host)) {
     auto operation = load<schema::Operation>(with.db.read(), table::operations, running->operation);
     if (operation && is_same_request(*running, request)) return *operation;
-    return fail(fault::busy,
-                "The operation " + running->operation + " is changing the cloud; wait for it, or cancel it");
+    return fail(fault::busy, "The operation " + running->operation +
+                                 " is changing the cloud; wait for it, or run \"troupe operation cancel " +
+                                 running->operation + '"');
   }
   auto plan = TRY(asked.blocking([&] { return plan_change(host, request); }));
   if (!plan.found.problems.empty()) return fail(fault::invalid, joined(plan.found.problems, "; "));
@@ -98,7 +100,8 @@ outcome<void> run_stored_job(cloud_host& host, job_context& job) {
     return batch{{unchanged(records, table::cloud, job_key)}, {erase(table::cloud, job_key)}};
   });
   if (!erased) log().warn("The record of the cloud's job stays: {}", erased.error().message);
-  return done;
+  if (done || done.error().code == fault::cancelled) return done;
+  return tl::unexpected{with_advice(job.records(), done.error())};
 }
 
 } // namespace troupe::cloud

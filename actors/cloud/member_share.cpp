@@ -1,6 +1,7 @@
 #include "actors/cloud/member_share.hpp"
 
 #include "actors/cloud/cloud_records.hpp"
+#include "actors/cloud/upgrade_order.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/storage/pools.hpp"
 #include "backends/cloud/ceph_services.hpp"
@@ -9,16 +10,20 @@
 #include "backends/cloud/ovn_central.hpp"
 #include "backends/cloud/ovn_chassis.hpp"
 #include "backends/cloud/service_files.hpp"
+#include "backends/storage/run_program.hpp"
 #include "messages/config_key.hpp"
 #include "messages/try.hpp"
 #include "net/ovn/tunnel_underlay.hpp"
 #include "net/ovn/vswitch_rows.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/process.hpp"
 
 #include <filesystem>
 
 namespace troupe::cloud {
 namespace {
+
+constexpr std::chrono::minutes osd_start_patience{3};
 
 std::string osd_service(const assigned_disk& disk) { return "ceph-osd-" + disk.uuid; }
 bool is_osd_service(const std::string& name) { return name.starts_with("ceph-osd-"); }
@@ -44,7 +49,9 @@ public:
 
   outcome<void> apply() {
     for (auto& osd : status_.osds) osd.problem.clear();
-    note(own_.released ? release() : serve());
+    status_.services.clear();
+    status_.boot_id = boot_id();
+    note("host", own_.released ? release() : serve());
     if (host_.is_stopping) return {};
     status_.revision = own_.revision;
     status_.lacks_only_disks = result_ && !failed_disk_;
@@ -60,11 +67,19 @@ private:
     if (!done && (result_ || done.error().code == fault::invalid)) result_ = done;
   }
 
+  void note(const char* service, const outcome<void>& done) {
+    if (!done && (!status_.services.contains(service) || done.error().code == fault::invalid))
+      status_.services[service] = done.error().message;
+    note(done);
+  }
+
   // Ceph has other copies of a disk that once worked, so no step waits for it.
   void note_disk(const assigned_disk& disk, const outcome<void>& done) {
+    if (done || done.error().code == fault::busy || disk.state == disk_state::creating ||
+        disk.state == disk_state::removed)
+      return note("osd", done);
     auto osd = std::ranges::find(status_.osds, disk.uuid, &osd_number::uuid);
-    if (done || osd == status_.osds.end() || disk.state == disk_state::creating || disk.state == disk_state::removed)
-      return note(done);
+    if (osd == status_.osds.end()) osd = status_.osds.insert(osd, {disk.uuid});
     osd->problem = done.error().message;
     if (failed_disk_) failed_disk_ = done;
   }
@@ -76,7 +91,7 @@ private:
   }
 
   bool runs_control() const {
-    return own_.control != control_role::none && !own_.maintenance && own_.power < power_level::stopped;
+    return own_.control != control_role::none && !own_.maintenance && !own_.held && own_.power < power_level::stopped;
   }
   bool runs_osds() const { return !own_.maintenance && own_.power < power_level::drained; }
   bool runs_osd(const assigned_disk& disk) const { return runs_osds() && disk.state != disk_state::removed; }
@@ -100,56 +115,82 @@ private:
   outcome<void> serve() {
     TRY(create_directories(host_, of_));
     TRY(write_client_files(host_));
-    if (own_.power != power_level::running) note(unmount_cephfs(host_.with));
+    if (own_.power != power_level::running) note("host", unmount_cephfs(host_.with));
     restart_if_asked();
     host_.processes.stop_if([&](auto& name) { return is_unwanted(name); });
-    if (!host_.versions) host_.versions = installed_versions(of_.spec);
+    if (status_.revision != own_.revision) host_.processes.forget_crashes();
+    if (!host_.versions || status_.revision != own_.revision) host_.versions = installed_versions(of_.spec);
     status_.versions = *host_.versions;
-    if (is_current()) note(remove_former_control());
-    if (runs_control()) note(start_control());
-    if (of_.spec.has_ovn()) note(start_chassis());
-    for (auto& disk : own_.disks) note_disk(disk, host_.is_stopping ? outcome<void>{} : serve_disk(disk));
-    if (runs_control() && runs_osds() && of_.spec.has_ceph) note(start_ceph_clients());
+    status_.store_version = own_.held ? store_version() : 0;
+    if (own_.held) return {}; // the rest needs the monitors
+    if (is_current() && std::ranges::none_of(of_.members, &assignment::inherits)) note("host", remove_former_control());
+    if (own_.maintenance && own_.reboot_from == boot_id() && is_current()) TRY(run_program({"systemctl", "reboot"}));
+    start_services();
     if (own_.power != power_level::running) return {};
-    if (runs_control()) TRY(check_control());
-    return runs_osds() && !own_.disks.empty() ? check_osds() : outcome<void>{};
+    if (runs_control()) check_control();
+    if (runs_osds() && !own_.disks.empty()) note("osd", check_osds());
+    return {};
   }
 
+  void start_services() {
+    if (runs_control()) note("host", start_control());
+    if (of_.spec.has_ovn()) note("ovn-chassis", start_chassis());
+    for (const auto& disk : own_.disks) note_disk(disk, host_.is_stopping ? outcome<void>{} : serve_disk(disk));
+    if (!runs_control() || own_.control == control_role::retiring) return;
+    if (runs_osds() && of_.spec.has_cephfs()) start_ceph_client("mds");
+    if (runs_osds() && of_.spec.has_ceph && runs_manager()) start_ceph_client("mgr");
+    if (of_.spec.has_ovn())
+      note("ovn-northd", keep("ovn-northd", prepare_northd(of_), [&] { return check_schemas_upgraded(host_, of_); }));
+  }
+
+  // ovn-controller refuses databases whose log is shorter than the last one that it has seen, as after a recovery.
   void restart_if_asked() {
     bool control = std::exchange(status_.control_restarts, own_.control_restarts) != own_.control_restarts;
     bool others = std::exchange(status_.disk_restarts, own_.disk_restarts) != own_.disk_restarts;
-    if (!control && !others) return;
-    host_.versions.reset();
-    host_.processes.stop_if([&](auto& name) { return is_control_service(name) ? control : others; });
+    bool is_recovered = std::exchange(status_.recoveries, of_.spec.recoveries) != of_.spec.recoveries;
+    if (is_recovered) host_.ceph.disconnect();
+    host_.processes.stop_if([&](auto& name) {
+      return is_control_service(name) ? control : others || (is_recovered && name == "ovn-controller");
+    });
+    if (of_.spec.has_ovn() && (others || is_recovered)) note("ovn-chassis", restart_controller_unit());
   }
 
-  std::string control_directory() const { return of_.directory + "/control-" + std::to_string(own_.control_serial); }
+  uint64_t store_version() {
+    auto lacks = [&](const char* name) {
+      return newest_control_data(of_.directory, own_.control_serial, name).empty();
+    };
+    if (of_.spec.has_ovn() && (lacks("nb.db") || lacks("sb.db"))) return 0;
+    auto version = of_.spec.has_ceph ? monitor_store_version(of_) : 1;
+    note("mon", version.map([](uint64_t) {}));
+    return version.value_or(0);
+  }
 
   outcome<void> remove_former_control() {
     std::error_code none;
     for (auto& entry : std::filesystem::directory_iterator{of_.directory, none})
       if (entry.path().filename().string().starts_with("control-") &&
-          (own_.control == control_role::none || entry.path() != control_directory()))
+          (own_.control == control_role::none || entry.path() != of_.control_directory()))
         TRY(remove_path(entry.path()));
     return {};
   }
 
-  outcome<void> keep(const std::string& name, const outcome<names>& command) {
+  outcome<void> keep(const std::string& name, const outcome<names>& command,
+                     const std::function<outcome<void>()>& before_start = {}) {
     if (host_.is_stopping) return {};
-    return command.and_then([&](const names& words) { return host_.processes.keep(name, words); });
+    return command.and_then([&](const names& words) { return host_.processes.keep(name, words, before_start); });
   }
 
   // The servers of a retiring member exit when they have been removed.
   outcome<void> start_control() {
-    TRY(ensure_directory(control_directory(), 0711));
-    outcome<void> first = of_.spec.has_ceph ? keep("ceph-mon", prepare_monitor(of_)) : outcome<void>{};
-    auto also = [&](const outcome<void>& done) { first = first ? done : first; };
-    if (of_.spec.has_ovn()) {
-      for (auto& database : ovn_databases)
-        also(keep("ovn-" + std::string{database.word}, prepare_database(of_, database)));
-      also(keep("ovn-northd", prepare_northd(of_)));
-    }
-    return own_.control == control_role::retiring ? outcome<void>{} : first;
+    TRY(ensure_directory(of_.control_directory(), 0711));
+    auto started = [&](const char* service, const outcome<void>& done) {
+      if (own_.control != control_role::retiring) note(service, done);
+    };
+    if (of_.spec.has_ceph) started("mon", keep("ceph-mon", prepare_monitor(of_)));
+    if (!of_.spec.has_ovn()) return {};
+    for (const auto& database : ovn_databases)
+      started("ovn-central", keep("ovn-" + std::string{database.word}, prepare_database(of_, database)));
+    return {};
   }
 
   outcome<void> start_chassis() {
@@ -178,33 +219,56 @@ private:
     auto osd = TRY(prepare_osd(of_, host_.ceph, disk));
     auto shown = std::ranges::find(status_.osds, disk.uuid, &osd_number::uuid);
     if (shown == status_.osds.end()) shown = status_.osds.insert(shown, {disk.uuid, osd.number});
-    auto device = device_of(of_, disk);
-    if (!device.empty() && device != shown->device) shown->serial = serial_of(device);
-    shown->device = device;
-    return host_.processes.keep(osd_service(disk), osd.command, [&] { return grant_osd_disk(of_, disk); });
+    shown->number = osd.number;
+    if (auto smart = host_.smart.find(disk.uuid); smart != host_.smart.end()) {
+      shown->smart = smart->second.verdict;
+      shown->wear = smart->second.wear;
+    }
+    if (host_.processes.uptime(osd_service(disk)) < osd_start_patience ||
+        !is_reported_) { // a read of a hung disk would block
+      auto device = device_of(of_, disk);
+      if (!device.empty() && device != shown->device) shown->serial = serial_of(device);
+      shown->device = device;
+    }
+    return keep(osd_service(disk), osd.command,
+                [&] { return grant_osd_disk(of_, disk).and_then([&] { return may_start_ceph(); }); });
   }
 
-  outcome<void> start_ceph_clients() {
-    if (own_.control == control_role::retiring) return {};
-    if (of_.spec.has_cephfs()) TRY(keep("ceph-mds", prepare_keyed_daemon(of_, host_.ceph, "mds")));
-    return runs_manager() ? keep("ceph-mgr", prepare_keyed_daemon(of_, host_.ceph, "mgr")) : outcome<void>{};
+  outcome<void> may_start_ceph() {
+    if (!ceph_may_start_) ceph_may_start_ = check_monitors_upgraded(host_, of_);
+    return *ceph_may_start_;
   }
 
-  outcome<void> check_control() {
-    if (own_.control == control_role::retiring) return {};
-    if (of_.spec.has_ovn()) TRY(check_databases_joined());
-    if (of_.spec.has_ceph) TRY(host_.ceph.check_in_quorum(own_.service_name));
-    is_control_up_ = true;
-    return {};
+  void start_ceph_client(const char* kind) {
+    note(kind, keep(std::string{"ceph-"} + kind, prepare_keyed_daemon(of_, host_.ceph, kind),
+                    [&] { return may_start_ceph(); }));
+  }
+
+  void check_control() {
+    if (own_.control == control_role::retiring) return;
+    if (of_.spec.has_ovn())
+      note("ovn-central",
+           check_databases_joined().and_then(database_server_version).map([&](const std::string& version) {
+             status_.database_server = version;
+           }));
+    if (of_.spec.has_ceph) note("mon", host_.ceph.check_in_quorum(own_.service_name));
+    is_control_up_ = !status_.services.contains("ovn-central") && !status_.services.contains("mon");
   }
 
   outcome<void> check_osds() {
     auto known = TRY(host_.ceph.osds());
-    for (auto& disk : own_.disks)
-      if (known[disk.uuid].is_up)
+    for (auto& osd : status_.osds)
+      if (osd.number < 0) osd.number = known[osd.uuid].number;
+    for (const auto& disk : own_.disks) {
+      auto uptime = host_.processes.uptime(osd_service(disk));
+      if (known[disk.uuid].is_up) {
         disks_up_.insert(disk.uuid);
-      else if (runs_osd(disk) && osd_of(status_, disk).problem.empty())
-        note(fail(fault::unavailable, "The OSD on " + present_path(status_, disk) + " is not up"));
+        if (uptime.count() > 0) host_.processes.note_serving(osd_service(disk));
+      } else if (runs_osd(disk) && osd_of(status_, disk).problem.empty()) {
+        outcome<void> down = fail(fault::unavailable, "The OSD on " + present_path(status_, disk) + " is not up");
+        uptime > osd_start_patience ? note_disk(disk, down) : note("osd", down);
+      }
+    }
     return {};
   }
 
@@ -231,9 +295,10 @@ private:
 
   /// The assignment with what has come up marked as active; nullopt if that changes nothing.
   std::optional<assignment> promoted(assignment member) const {
-    bool changes = is_control_up_ && member.control_serial == own_.control_serial &&
+    bool changes = is_control_up_ && member.revision == own_.revision &&
                    (member.control == control_role::founding || member.control == control_role::joining);
     if (changes) member.control = control_role::active;
+    if (changes) member.inherits = false;
     for (auto& disk : member.disks)
       if (disk.state == disk_state::creating && disks_up_.contains(disk.uuid)) {
         disk.state = disk_state::active;
@@ -263,6 +328,8 @@ private:
   const assignment& own_;
   member_status status_;
   outcome<void> result_, failed_disk_;
+  const bool is_reported_ = status_.boot_id == boot_id();
+  std::optional<outcome<void>> ceph_may_start_;
   bool is_control_up_ = false;
   std::set<std::string> disks_up_;
 };

@@ -1,7 +1,9 @@
 // The steps that remove a member, and that add and remove disks.
 
 #include "actors/cloud/cloud_job.hpp"
+#include "actors/cloud/damage.hpp"
 #include "actors/cluster/member_change.hpp"
+#include "actors/cluster/move_plans.hpp"
 #include "actors/cluster/moves.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -47,19 +49,34 @@ outcome<void> check_disks_dispensable(const cloud_job& job, const disk_test& sel
     if (!drained.contains(number)) TRY(ceph.drain_osd(number));
     drained.insert(number);
   }
-  return ceph.check_may_destroy(used);
+  // Of a dead disk, Ceph says "safe" only when all copies exist, which another dead disk or member can prevent.
+  return running.empty() && job.record.request.action == "replace-disk" ? ceph.check_recovered()
+                                                                        : ceph.check_may_destroy(used);
+}
+
+outcome<bool> lacks_space(ceph_admin& ceph) {
+  auto health = TRY(ceph.health());
+  return health.recovery_rate == 0 && std::ranges::any_of(health.checks, [](auto& one) {
+           return one.code == "PG_BACKFILL_FULL" || one.code == "PG_RECOVERY_FULL";
+         });
 }
 
 // Ceph answers from statistics that the OSDs send every five seconds. A "yes" counts when it has outlasted two rounds.
 outcome<void> await_disks_dispensable(const cloud_job& job, const disk_test& selects) {
   using clock = std::chrono::steady_clock;
-  constexpr std::chrono::seconds confirmation{11}, forced_patience{60};
+  constexpr std::chrono::seconds confirmation{11}, forced_patience{60}, full_patience{300};
   std::set<int> drained;
-  std::optional<clock::time_point> since;
+  std::optional<clock::time_point> since, full_since;
   return job.retry(job.record.request.force ? forced_patience : long_patience, [&]() -> outcome<void> {
     if (auto verdict = job.context.blocking([&] { return check_disks_dispensable(job, selects, drained); }); !verdict) {
       since.reset();
-      return verdict;
+      full_since =
+          job.in_ceph(lacks_space).value_or(false) ? std::optional{full_since.value_or(clock::now())} : std::nullopt;
+      if (full_since && clock::now() - *full_since > full_patience)
+        return fail(
+            fault::wrong_state,
+            "The other disks are too full for the data; run \"troupe cloud disk add MEMBER DISK\" for each full one");
+      return job.record.request.force ? verdict : tl::unexpected{with_advice(job.records(), verdict.error())};
     }
     if (!since) since = clock::now();
     return clock::now() - *since >= confirmation ? outcome<void>{}
@@ -84,10 +101,25 @@ outcome<void> remove_disks(const cloud_job& job, const disk_test& selects) {
 
 // ---- a member that runs
 
+outcome<void> move_shared_volumes(const cloud_job& job, const member_facts& from) {
+  for (auto plan = plan_volume_failover(job.records(), from.id, false); const auto& one : plan) {
+    if (one.to.empty()) continue;
+    auto request = [&](request_builder ask) {
+      ask.setPool(one.volume.pool);
+      auto move = ask.initMoveVolume();
+      move.setFrom(from.name);
+      move.setTo(shown_location(job.records(), location_of_member(one.to.front())));
+    };
+    TRY(job.finish(from.id, job.ask(from.id, one.volume.name, request, one.volume.project)));
+  }
+  return {};
+}
+
 outcome<void> evacuate_leaving(const cloud_job& job) {
   auto member = find_member(job.records(), subject_of(job));
   if (!member || member->state == member_state::LEAVING) return {};
   if (member->state != member_state::EVACUATED) TRY(change_member_state(job, *member, "evacuate"));
+  TRY(move_shared_volumes(job, *member));
   if (auto things = things_at(job.records(), member->location()); !things.empty())
     return fail(fault::in_use, things.front().second + " is still on " + member->name + "; move or delete it");
   return plan_member_removal(job.records(), *job.head, member->name, false).map([](auto&&) {});
@@ -126,20 +158,30 @@ outcome<void> await_failover(const cloud_job& job) {
 }
 
 outcome<void> leave_cluster(const cloud_job& job, bool force) {
+  TRY(job.edit([&](cloud_edit& cloud) {
+    if (auto* it = cloud.find(subject_of(job))) it->keeps_disks = job.record.request.keep_disks;
+  }));
   auto member = find_member(job.records(), subject_of(job));
   return member ? remove_member(job, *member, force) : outcome<void>{};
 }
 
 outcome<void> await_forgotten(const cloud_job& job) {
   TRY(job.await(std::chrono::minutes{10}, [&](const snapshot& records) {
-    return find_assignment(records, subject_of(job)) ? not_yet("Ceph or OVN still have it; see troupe cloud status")
-                                                     : outcome<void>{};
+    auto member = find_assignment(records, subject_of(job));
+    return member && !(member->keeps_disks && member->released)
+               ? not_yet("Ceph or OVN still have it; see troupe cloud status")
+               : outcome<void>{};
   }));
   return await_coordinator(job);
 }
 
+// The old disk of a replacement is the last of its job.
+bool is_replaced(const cloud_job& job, const assigned_disk& disk) {
+  return job.record.request.action == "replace-disk" && disk.uuid == job.record.disks.back().uuid;
+}
+
 bool is_named(const cloud_job& job, const assigned_disk& disk) {
-  return std::ranges::count(job.record.disks, disk.uuid, &assigned_disk::uuid) > 0;
+  return !is_replaced(job, disk) && std::ranges::count(job.record.disks, disk.uuid, &assigned_disk::uuid) > 0;
 }
 
 // Ends an interrupted removal of these disks.
@@ -178,8 +220,12 @@ outcome<void> add_disks(const cloud_job& job) {
   TRY(keep_draining_disks(job));
   TRY(job.edit([&](cloud_edit& cloud) {
     auto* member = cloud.find(subject_of(job));
+    if (!member) return;
+    ++member->revision;              // restarts an OSD that has crashed too often
+    for (auto& disk : member->disks) // at once, or a single server would get a further copy
+      if (is_replaced(job, disk)) disk.state = std::max(disk.state, disk_state::draining);
     for (auto& disk : job.record.disks)
-      if (member && std::ranges::count(member->disks, disk.uuid, &assigned_disk::uuid) == 0) {
+      if (is_named(job, disk) && std::ranges::count(member->disks, disk.uuid, &assigned_disk::uuid) == 0) {
         member->disks.push_back(disk);
         cloud.events.emplace_back("cloud-disk-added",
                                   config_map{{"member", job.record.request.member}, {"path", disk.path}});
@@ -193,7 +239,9 @@ outcome<void> add_disks(const cloud_job& job) {
 
 cloud_steps removal_steps(const job_record& job) {
   auto& name = job.request.member;
-  cloud_step forget{"forget", "Remove " + name + " from Ceph and OVN", await_forgotten};
+  cloud_step forget{"forget",
+                    "Remove " + name + " from Ceph and OVN" + (job.request.keep_disks ? ", but for its OSDs" : ""),
+                    await_forgotten};
   if (job.is_lost)
     return {{"failover", "Start the instances of " + name + " on other members", await_failover},
             {"leave", "Remove " + name + " from the cluster, with what is on its local pools",
@@ -213,6 +261,10 @@ cloud_steps removal_steps(const job_record& job) {
 
 cloud_steps disk_steps(const job_record& job) {
   if (job.request.action == "add-disks") return {{"disks", "Add the disks to Ceph", add_disks}};
+  if (job.request.action == "replace-disk")
+    return {{"new", "Add the new disk to Ceph", add_disks},
+            {"old", "Wait until Ceph has copied the data, and remove the old disk",
+             [](auto& it) { return remove_disks(it, [&](auto& disk) { return is_replaced(it, disk); }); }}};
   return {{"disks", job.request.force ? "Erase the disks" : "Move the data off the disks, and erase them",
            [](auto& it) { return remove_disks(it, [&](auto& disk) { return is_named(it, disk); }); }}};
 }

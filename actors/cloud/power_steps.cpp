@@ -1,6 +1,7 @@
 // The steps that shut the whole cloud down, and start it again.
 
 #include "actors/cloud/cloud_job.hpp"
+#include "actors/cloud/damage.hpp"
 #include "actors/records/expander.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
@@ -123,31 +124,26 @@ outcome<void> set_power(const cloud_job& job, power_level level) {
     if (level == power_level::stopped) cloud.events.emplace_back("cloud-stopped", config_map{});
   }));
   auto online = online_members(job.records());
-  return job.await_members(online);
+  return level == power_level::running ? job.await_started(online, "host") : job.await_members(online, "host");
 }
 
 outcome<void> hold_all_data(const cloud_job& job) {
   auto own = find_assignment(job.records(), job.self()).value_or(assignment{});
-  return job.spec().has_ceph && own.power == power_level::running
+  bool has_quorum = !lacks_control_quorum(job.records(), true);
+  return job.spec().has_ceph && own.power == power_level::running && has_quorum
              ? job.in_ceph([&](auto& ceph) { return ceph.set_noout("", true); })
              : outcome<void>{};
 }
 
 // ---- up
 
-outcome<void> check_ceph_pools(const cloud_job& job, member_id member) {
-  auto reply = TRY(job.ask(member, {}, [](request_builder to) { to.setUnavailablePools(); }));
-  for (auto& name : reply.read([](auto got) { return to_vector(got.getPools()); }))
-    if (auto pool = load<schema::PoolSpec>(job.records(), table::pools, name);
-        pool && pool->read([](auto spec) { return view(spec.getDriver()).starts_with("ceph"); }))
-      return not_yet("The pool " + name + " is not available yet");
-  return {};
-}
-
 outcome<void> await_pools(const cloud_job& job) {
   if (!job.spec().has_ceph) return {};
+  TRY(serve_without_lost(job));
   return job.retry(std::chrono::minutes{10}, [&]() -> outcome<void> {
     TRY(job.in_ceph([&](auto& ceph) { return ceph.check_all_active(); }));
+    if (auto full = full_ceph_advice(TRY(job.in_ceph([](auto& ceph) { return ceph.health(); }))); !full.empty())
+      return fail(fault::wrong_state, full);
     if (job.spec().state == cloud_state::stopped && !job.spec().had_noout)
       TRY(job.in_ceph([&](auto& ceph) { return ceph.set_noout("", false); }));
     for (auto id : online_members(job.records())) TRY(check_ceph_pools(job, id));

@@ -13,6 +13,8 @@ namespace {
 constexpr std::chrono::seconds settled_after{10};
 constexpr std::chrono::milliseconds first_restart_pause{250};
 constexpr unsigned restart_doublings_max = 6;
+constexpr size_t crashes_max = 3; // in crash_window, as in the unit of ceph-osd
+constexpr std::chrono::minutes crash_window{30};
 
 constexpr std::string_view stop_order[] = {"ceph-mds", "ceph-mgr", "ceph-osd",       "ceph-mon",     "ovn-northd",
                                            "ovn-nb",   "ovn-sb",   "ovn-controller", "ovs-vswitchd", "ovsdb-server"};
@@ -40,7 +42,13 @@ outcome<void> service_set::keep(const std::string& name, const std::vector<std::
     log().warn("The cloud's service {} has exited, and is restarted", name);
     it.running.reset();
     it.not_before = now + first_restart_pause * ((1u << std::min(it.early_exits++, restart_doublings_max)) - 1);
+    std::erase_if(it.crashes, [&](auto at) { return now - at > crash_window; });
+    if (std::exchange(it.has_served, false)) it.crashes.push_back(now);
   }
+  if (it.crashes.size() >= crashes_max && now - it.crashes.back() <= crash_window)
+    return fail(fault::backend_failed, "The service " + name +
+                                           " has crashed three times, and stays stopped for 30 minutes; see " +
+                                           log_directory_of(name));
   if ((!it.running || it.command != command) && now >= it.not_before) {
     it.running.reset();
     it.has_ended = std::make_shared<std::atomic<bool>>();
@@ -55,6 +63,16 @@ outcome<void> service_set::keep(const std::string& name, const std::vector<std::
   }
   if (it.early_exits <= 1) return {};
   return fail(fault::unavailable, "The service " + name + " exits again and again; see " + log_directory_of(name));
+}
+
+std::chrono::nanoseconds service_set::uptime(const std::string& name) const {
+  auto at = services_.find(name);
+  bool runs = at != services_.end() && at->second.running && !*at->second.has_ended;
+  return runs ? clock::now() - at->second.started : clock::duration{};
+}
+
+void service_set::forget_crashes() {
+  for (auto& [name, it] : services_) it.crashes.clear();
 }
 
 void service_set::stop_if(const std::function<bool(const std::string& name)>& stops) {

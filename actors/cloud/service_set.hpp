@@ -24,6 +24,12 @@ public:
   /// fault::unavailable: it exits again and again, and is restarted with back-off by later calls.
   outcome<void> keep(const std::string& name, const std::vector<std::string>& command,
                      const std::function<outcome<void>()>& before_start = {});
+  /// For how long it has been running under this daemon; zero if it does not run.
+  std::chrono::nanoseconds uptime(const std::string& name) const;
+  /// Ceph has seen this run of an OSD up. After three such runs have ended in half an hour, `keep` pauses for as long,
+  /// so that Ceph copies the data elsewhere.
+  void note_serving(const std::string& name) { services_[name].has_served = true; }
+  void forget_crashes();
   /// Stops those for which `stops` is true: first the clients of a service, then the service.
   void stop_if(const std::function<bool(const std::string& name)>& stops);
 
@@ -35,6 +41,8 @@ private:
     std::shared_ptr<std::atomic<bool>> has_ended;
     clock::time_point started, not_before;
     unsigned early_exits = 0; // in a row
+    bool has_served = false;
+    std::vector<clock::time_point> crashes;
   };
 
   loop& io_;

@@ -1,6 +1,7 @@
 #include "actors/cloud/setup_plan.hpp"
 
 #include "actors/cloud/cloud_job.hpp"
+#include "actors/cloud/disk_removal.hpp"
 #include "actors/cloud/inventory.hpp"
 #include "actors/cluster/addresses.hpp"
 #include "actors/cluster/member_change.hpp"
@@ -9,6 +10,7 @@
 #include "actors/records/member_parts.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 
 namespace troupe::cloud {
@@ -123,7 +125,97 @@ void check_address_free(const snapshot& records, const assignment& server, plann
       plan.found.problems.push_back(server.server + ": The member " + member.name + " has its address");
 }
 
+// Such a disk is not wiped, even if the server's old preseed says so.
+void claim_kept_disks(assignment& former, known_server& server, findings& into) {
+  std::erase_if(former.disks, [](auto& disk) { return disk.state == disk_state::creating; });
+  for (auto& disk : former.disks) {
+    const auto* device = labelled_device(server.has, disk);
+    into.notes.push_back(server.asked.name + ": " +
+                         (device ? device->path + " keeps its OSD and its data"
+                                 : "The OSD that was on " + disk.path + " is on none of the listed disks"));
+    if (!device) continue;
+    disk.path = device->aliases.empty() ? device->path : device->aliases.front();
+    std::erase_if(server.asked.ceph_disks, [&](auto& one) { return find_disk(server.has, one.path) == device; });
+    std::ranges::find(server.has.disks, device->path, &host_disk::path)->problem = "has an OSD that is kept";
+  }
+}
+
+/// The former members whose OSDs the new servers have, by the names of those servers.
+std::map<std::string, assignment> find_kept_disks(const snapshot& records, std::vector<known_server>& servers,
+                                                  planned_change& plan) {
+  std::map<std::string, assignment> out;
+  const auto& request = plan.job.request;
+  for (const auto& former : all_assignments(records)) {
+    auto name = name_of(records, former);
+    auto heir = std::ranges::find_if(servers, [&](auto& one) {
+      return !out.contains(one.asked.name) &&
+             std::ranges::any_of(former.disks, [&](auto& disk) { return labelled_device(one.has, disk); });
+    });
+    bool is_replaced = name == request.replaces,
+         keeps = is_replaced ? request.keep_disks : former.keeps_disks && former.released;
+    if (keeps && heir != servers.end())
+      claim_kept_disks(out[heir->asked.name] = former, *heir, plan.found);
+    else if (keeps && (is_replaced || std::ranges::count(request.setup.servers, name, &server_setup::name) > 0))
+      plan.found.problems.push_back("No new server has a disk with an OSD of " + name +
+                                    "; name partitions and logical volumes by their paths");
+    else if (is_replaced && heir != servers.end())
+      plan.found.notes.push_back(heir->asked.name + " has OSDs of " + name + ", which --keep-disks would keep");
+  }
+  return out;
+}
+
+outcome<cloud_spec> with_service(const snapshot& records, cloud_spec spec, const change_request& asked) {
+  const auto& service = asked.service;
+  if (!has_word("ceph cephfs ovn", service)) return fail(fault::invalid, "The service must be ceph, cephfs or ovn");
+  if (!spec.adding.empty()) return fail(fault::wrong_state, "Another service is being added");
+  if (service == "ceph" ? spec.has_ceph : service == "ovn" ? spec.has_ovn() : spec.has_cephfs())
+    return fail(fault::already_exists, "The cloud has " + service + " already");
+  if (service == "cephfs" ? !spec.has_ceph : asked.setup.ceph.cephfs)
+    return fail(fault::invalid, "CephFS is added after Ceph; run \"troupe cloud service add ceph\" first");
+  for (const auto* name : {uplink_network, default_network})
+    if (service == "ovn" && records.get(table::networks, in_project("default", name)))
+      return fail(fault::already_exists,
+                  std::string{"A network "} + name + " exists already; rename or delete it first");
+  if (service == "ovn" && !ovn_owner(records).empty())
+    return fail(fault::already_exists, "The cluster uses another OVN already");
+  if (std::string pool = service == "ceph" ? ceph_pool : cephfs_pool;
+      service != "ovn" && records.get(table::pools, pool))
+    return fail(fault::already_exists, "A storage pool " + pool + " exists already");
+  add_service(spec, asked);
+  return spec;
+}
+
 } // namespace
+
+outcome<void> plan_service(cloud_host& host, planned_change& plan) {
+  const auto& asked = plan.job.request;
+  plan.job.members = online_members(host.with.db.read());
+  if (!asked.service.empty() && plan.spec.adding == asked.service) {
+    plan.found.notes.emplace_back("The interrupted addition is completed, with its former settings");
+    return {};
+  }
+  auto spec = TRY(with_service(host.with.db.read(), plan.spec, asked));
+  for (const auto& one : asked.setup.servers) TRY(member_named(host.with.db.read(), one.name));
+  auto members = all_assignments(host.with.db.read());
+  std::vector<server_setup> servers;
+  for (const auto& member : members) {
+    auto name = name_of(host.with.db.read(), member);
+    auto given = std::ranges::find(asked.setup.servers, name, &server_setup::name);
+    servers.push_back(given == asked.setup.servers.end() ? server_setup{name} : *given);
+    if (member.maintenance || (member.control != control_role::none && member.control != control_role::active))
+      plan.found.problems.push_back(name + ": Its services are stopped, or are changing");
+  }
+  auto known = look_at_all(host, plan, servers);
+  if (known.size() < members.size()) return {};
+  plan.job.planned = plan_service_on(spec, asked, known, plan.found);
+  for (size_t i = 0; i < members.size(); ++i) {
+    plan.job.planned[i].id = members[i].id;
+    for (const auto& disk : plan.job.planned[i].disks) add_erased_disk(plan, servers[i].name, disk.path, disk.identity);
+  }
+  plan.spec.userspace = spec.userspace;
+  plan.found.notes.emplace_back("The default profile and the instances stay as they are");
+  return {};
+}
 
 // The removal of a replaced member ends only when Ceph can do without its OSDs.
 void check_not_an_osd(const snapshot& records, const inventory& has, const assigned_disk& chosen,
@@ -152,6 +244,7 @@ outcome<void> plan_init(cloud_host& host, planned_change& plan) {
       servers.push_back({member.name});
   auto known = look_at_all(host, plan, servers);
   if (known.size() < servers.size()) return {};
+  choose_uplinks(asked.network, known, plan.found);
   design_cloud(plan.spec, known, plan.found);
   plan.spec.planned = plan_servers(plan.spec, asked, known, known.front().has, true, plan.found);
   check_names_free(records(), plan);
@@ -181,11 +274,17 @@ outcome<void> plan_addition(cloud_host& host, planned_change& plan) {
     if (one.is_member && !one.asked.local_disk.path.empty())
       plan.found.problems.push_back(one.asked.name +
                                     ": It has joined the cluster already, and has created its local pool then");
-  auto planned = plan_servers(plan.spec, asked, known, reference, false, plan.found);
+  choose_uplinks(plan.spec.setup.network, known, plan.found);
+  auto kept = find_kept_disks(host.with.db.read(), known, plan);
+  auto setup = asked;
+  for (auto& filter : setup.ceph_filters) filter.find_min = kept.empty() ? filter.find_min : 0;
+  auto planned = plan_servers(plan.spec, setup, known, reference, false, plan.found);
   for (size_t i = 0; i < planned.size(); ++i) {
     check_address_free(host.with.db.read(), planned[i], plan);
     check_not_an_osd(host.with.db.read(), known[i].has, planned[i].local_disk, plan);
     for (auto& disk : planned[i].disks) check_not_an_osd(host.with.db.read(), known[i].has, disk, plan);
+    planned[i].service_name = kept[planned[i].server].service_name;
+    std::ranges::copy(kept[planned[i].server].disks, std::back_inserter(planned[i].disks));
   }
   if (!replaced.empty() && servers.empty())
     plan.found.problems.push_back("No new server replaces " + replaced +

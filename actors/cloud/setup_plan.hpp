@@ -2,12 +2,13 @@
 
 #include "actors/cloud/change_plan.hpp"
 
-// The plans of `cloud init` and `cloud add`.
+// The plans of `cloud init`, `cloud add` and `cloud service add`.
 namespace troupe::cloud {
 
-/// Both ask the members for their inventories, and block.
+/// These ask the members for their inventories, and block.
 outcome<void> plan_init(cloud_host& host, planned_change& plan);
 outcome<void> plan_addition(cloud_host& host, planned_change& plan);
+outcome<void> plan_service(cloud_host& host, planned_change& plan);
 
 /// Ignores the order of the servers, and their addresses, which a client knows only until they have joined.
 bool is_same_setup(cloud_setup a, cloud_setup b);

@@ -1,8 +1,10 @@
-// The steps of `cloud init` and `cloud add`.
+// The steps of `cloud init`, and of the addition of members, services and pools.
 
 #include "actors/cloud/cloud_job.hpp"
 #include "actors/cloud/coordinator.hpp"
 #include "actors/cloud/inventory.hpp"
+#include "actors/cloud/setup_validation.hpp"
+#include "actors/records/cluster_features.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/resources/resources.hpp"
 #include "backends/cloud/ovn_central.hpp"
@@ -18,6 +20,7 @@ using member_keys_of = std::function<config_map(const assignment&)>;
 constexpr std::chrono::hours join_patience{3}; // as long as a token is valid
 constexpr const char* healing_seconds = "30";  // Ceph needs almost as long to notice a lost host
 constexpr const char *memory_ratio_key = "cluster.overcommit.memory", *memory_ratio = "1.5";
+constexpr const char* osd_memory = "4GiB"; // Ceph's osd_memory_target
 
 bool is_asked(const cloud_job& job, const assignment& planned) {
   return std::ranges::count(job.record.request.setup.servers, planned.server, &server_setup::name) > 0 ||
@@ -25,6 +28,7 @@ bool is_asked(const cloud_job& job, const assignment& planned) {
 }
 
 std::vector<member_id> new_members(const cloud_job& job) {
+  if (!job.record.members.empty()) return job.record.members; // all get a new service or pool
   std::vector<member_id> out;
   for (auto& planned : job.spec().planned)
     if (is_asked(job, planned)) out.push_back(planned.id);
@@ -52,21 +56,41 @@ std::string service_name_of(const member_facts& member) {
   return (std::isalpha(static_cast<unsigned char>(name.front())) ? "" : "m") + name + '-' + std::to_string(member.id);
 }
 
+void assign_founders(cloud_edit& cloud) {
+  for (auto id : choose_founders(control_facts_of(cloud.records, cloud.members))) {
+    cloud.find(id)->control = control_role::founding;
+    cloud.find(id)->control_serial = ++cloud.spec.serial;
+  }
+}
+
+// Otherwise Ceph would move the OSDs that a server has taken over to another rack.
+outcome<batch> plan_inherited_domains(const snapshot& records) {
+  batch out;
+  for (auto spec = find_spec(records).value_or(cloud_spec{}); const auto& planned : spec.planned)
+    if (auto member = member_named(records, planned.server);
+        member && planned.id == 0 && spec.crush_domains.contains(planned.service_name)) {
+      out.conditions.push_back(unchanged(records, table::members, member->location()));
+      out.writes.push_back(put(table::members, member->location(), changed(member->record, [&](auto m) {
+                                 m.setFailureDomain(spec.crush_domains[planned.service_name]);
+                               })));
+    }
+  return out;
+}
+
 outcome<void> start_services(const cloud_job& job) {
+  TRY(job.context.commit_planned(plan_inherited_domains));
   TRY(job.edit([&](cloud_edit& cloud) {
     bool is_first = cloud.members.empty();
     for (auto& planned : cloud.spec.planned) {
       auto member = member_named(cloud.records, planned.server);
       if (!is_asked(job, planned) || planned.id != 0 || !member) continue;
       planned.id = member->id;
-      planned.service_name = service_name_of(*member);
+      if (planned.service_name.empty()) planned.service_name = service_name_of(*member);
+      std::erase_if(cloud.members,
+                    [&](auto& one) { return one.keeps_disks && one.service_name == planned.service_name; });
       cloud.members.push_back(planned);
     }
-    if (!is_first || !cloud.spec.has_control()) return;
-    for (auto id : choose_founders(control_facts_of(cloud.records, cloud.members))) {
-      cloud.find(id)->control = control_role::founding;
-      cloud.find(id)->control_serial = ++cloud.spec.serial;
-    }
+    if (is_first && cloud.spec.has_control()) assign_founders(cloud);
   }));
   if (std::ranges::count(new_members(job), 0u) > 0)
     return fail(fault::not_found, "A server has left the cluster again");
@@ -207,7 +231,8 @@ outcome<void> create_nat_uplink(const cloud_job& job) {
 outcome<void> create_uplink(const cloud_job& job) {
   auto spec = job.spec();
   auto& network = spec.setup.network;
-  if (spec.planned.front().uplink.empty()) return create_nat_uplink(job);
+  if (std::ranges::all_of(all_assignments(job.records()), [](auto& one) { return one.uplink.empty(); }))
+    return create_nat_uplink(job);
   names gateways;
   for (auto& gateway : {network.ipv4_gateway, network.ipv6_gateway})
     if (!gateway.empty()) gateways.push_back(gateway.substr(0, gateway.find('/')));
@@ -239,9 +264,15 @@ outcome<void> set_default_profile(const cloud_job& job) {
   });
 }
 
-outcome<void> limit_overcommit(const cloud_job& job) {
-  if (job.records().get(table::config, memory_ratio_key)) return {};
-  return set_server_keys(job, {{memory_ratio_key, memory_ratio}});
+outcome<void> set_unset_keys(const cloud_job& job, config_map keys) {
+  std::erase_if(keys, [&](auto& one) { return job.records().get(table::config, one.first).has_value(); });
+  return keys.empty() ? outcome<void>{} : set_server_keys(job, keys);
+}
+
+outcome<void> set_default_keys(const cloud_job& job) {
+  TRY(set_unset_keys(job, {{memory_ratio_key, memory_ratio}}));
+  if (!all_members_have_format(job.records(), handover_format)) return {};
+  return set_unset_keys(job, {{"instances.migration.stateful", "true"}, {"cloud.osd_memory", osd_memory}});
 }
 
 outcome<void> complete_setup(const cloud_job& job) {
@@ -261,7 +292,93 @@ outcome<void> complete_setup(const cloud_job& job) {
   });
 }
 
+// ---- later additions
+
+// The members that have the control role for one service found the other.
+void assign_service(cloud_edit& cloud, const job_record& job) {
+  auto& spec = cloud.spec;
+  bool had_control = spec.has_control();
+  add_service(spec, job.request);
+  for (auto& member : cloud.members) {
+    auto planned = std::ranges::find(job.planned, member.id, &assignment::id);
+    if (planned == job.planned.end()) continue;
+    ++member.revision;
+    if (spec.adding == "ceph")
+      std::tie(member.disks, member.ceph_address) = std::tie(planned->disks, planned->ceph_address);
+    if (spec.adding == "ovn") std::tie(member.uplink, member.underlay) = std::tie(planned->uplink, planned->underlay);
+    if (spec.adding != "cephfs" && member.control != control_role::none) member.control = control_role::founding;
+  }
+  if (!had_control) assign_founders(cloud);
+}
+
+outcome<void> start_added_service(const cloud_job& job) {
+  TRY(job.edit([&](cloud_edit& cloud) {
+    if (cloud.spec.adding.empty()) assign_service(cloud, job.record);
+  }));
+  TRY(job.await_members(new_members(job)));
+  return await_coordinator(job);
+}
+
+outcome<void> complete_service(const cloud_job& job) {
+  if (job.record.request.service == "ceph") {
+    TRY(set_unset_keys(job, {{"cloud.osd_memory", osd_memory}}));
+    if (new_members(job).size() >= control_members_wanted)
+      TRY(set_unset_keys(job, {{"cluster.healing_threshold", healing_seconds}}));
+  }
+  return job.edit([](cloud_edit& cloud) {
+    cloud.events.emplace_back("cloud-service-added", config_map{{"service", std::exchange(cloud.spec.adding, "")}});
+  });
+}
+
+outcome<void> set_pool_class(const cloud_job& job) {
+  const auto& asked = job.record.request;
+  auto osd_pool = TRY(osd_pool_of(job.records(), asked.pool));
+  TRY(create_shared(job, {table::pools, asked.pool, "ceph", "Storage on Ceph", {{"ceph.osd.pool_name", osd_pool}}}));
+  TRY(job.in_ceph([&, type = job.spec().crush_type](auto& ceph) {
+    return ceph.set_device_class(osd_pool, type, asked.device_class);
+  }));
+  return job.context.commit(
+      {{},
+       {},
+       {cloud_event(*job.head, "cloud-layout-changed", {{"pool", asked.pool}, {"class", asked.device_class}})}});
+}
+
 } // namespace
+
+outcome<std::string> osd_pool_of(const snapshot& records, const std::string& pool) {
+  auto record = load<schema::PoolSpec>(records, table::pools, pool);
+  if (!record) return "lxd_" + pool;
+  auto config = config_in(*record);
+  auto name = get(config, "ceph.osd.pool_name", get(config, "cephfs.data_pool"));
+  if (name.empty() || get(config, "ceph.cluster_name", get(config, "cephfs.cluster_name", "ceph")) != "ceph")
+    return fail(fault::invalid, "The storage pool " + pool + " is not on the cloud's Ceph");
+  return std::string{name};
+}
+
+cloud_steps pool_steps(const job_record& job) {
+  const auto& name = job.request.device_class;
+  return {
+      {"pool",
+       "Store the pool " + job.request.pool + (name.empty() ? " on all disks" : " on the disks of the class " + name),
+       set_pool_class}};
+}
+
+cloud_steps service_steps(const job_record& job) {
+  const auto& service = job.request.service;
+  cloud_steps out{{"services", "Start " + service + " on the members", start_added_service}};
+  if (service == "ceph") out.push_back({"ceph-pool", "Create the Ceph pool remote", create_ceph_pool});
+  if (service == "cephfs") out.push_back({"cephfs-pool", "Create the CephFS pool remote-fs", create_cephfs_pool});
+  if (service == "ovn")
+    out.insert(out.end(), {{"ovn-keys", "Connect the cluster to OVN", connect_ovn},
+                           {"uplink", "Create the uplink UPLINK", create_uplink},
+                           {"network", "Create the OVN network default", create_network}});
+  out.push_back({"complete", service == "ceph" ? "Enable failover if there are three members" : "Complete the addition",
+                 complete_service});
+  if (service != "cephfs")
+    out.push_back({"test", "Run a test instance on each member",
+                   [](auto& it) { return run_test_instances(it, new_members(it)); }});
+  return out;
+}
 
 device_map default_devices(const cloud_spec& spec) {
   auto& network = spec.setup.network;
@@ -292,8 +409,10 @@ cloud_steps setup_steps(const cloud_spec& spec, const job_record& job) {
   add(is_first && spec.host_bridge.empty(), "network", "Create the " + spec.setup.network.type + " network",
       create_network);
   add(is_first, "profile", "Set the disk and the NIC of the default profile", set_default_profile);
-  add(is_first, "overcommit", std::string{"Set "} + memory_ratio_key + " to " + memory_ratio + ", unless it is set",
-      limit_overcommit);
+  add(is_first, "overcommit",
+      std::string{"Set "} + memory_ratio_key + " to " + memory_ratio +
+          ", reserve memory for OSDs, and enable live migration",
+      set_default_keys);
   add(!is_first, "follow", "Create the pools and networks on the new members",
       [](auto& it) { return it.catch_up(new_members(it), ""); });
   add(true, "test", "Run a test instance on each new member",

@@ -36,6 +36,15 @@ std::string address_in(const inventory& has, const cidr& subnet) {
   return {};
 }
 
+bool has_gateway(const network_setup& network) {
+  return network.type == "ovn" && !(network.ipv4_gateway + network.ipv6_gateway).empty();
+}
+
+bool needs_uplink(const cloud_spec& spec) {
+  return spec.setup.network.type == "direct" || has_gateway(spec.setup.network) ||
+         (spec.has_ovn() && std::ranges::any_of(spec.setup.servers, [](auto& one) { return !one.uplink.empty(); }));
+}
+
 // ---- the whole cloud
 
 void validate_uplink_addresses(const network_setup& network, findings& into) {
@@ -105,7 +114,7 @@ void design_storage(cloud_spec& spec, const assignments& planned, const known_se
                          " of three copies, and is not highly available");
   bool has_local = std::ranges::any_of(planned, [](auto& one) { return !one.local_disk.path.empty(); });
   if (!spec.has_ceph && !spec.setup.ceph_filters.empty())
-    into.problems.emplace_back("The filters for Ceph find no usable disk, and Ceph cannot be added later");
+    into.problems.emplace_back("The filters for Ceph find no usable disk");
   if (!has_local && !spec.setup.local_filters.empty())
     into.problems.emplace_back("The filters for the local pool find no usable disk");
   bool has_zfs = std::ranges::all_of(servers, [](auto& one) { return component_of(one.has, "zfs").problem.empty(); });
@@ -143,7 +152,8 @@ void apply_filters(const std::vector<disk_filter>& filters, bool is_local, known
       for (auto& disk : has.disks) {
         if (named.contains(asked.name) || (is_local && !asked.local_disk.path.empty())) break;
         if (is_taken(asked, has, disk) || !may_select(filter, disk) || !matcher->matches(disk)) continue;
-        (is_local ? asked.local_disk : asked.ceph_disks.emplace_back()) = {disk.path, filter.wipe, filter.encrypt};
+        (is_local ? asked.local_disk : asked.ceph_disks.emplace_back()) = {disk.path, filter.wipe, filter.encrypt,
+                                                                           filter.device_class};
         ++found;
       }
     if (found < filter.find_min || (filter.find_max > 0 && found > filter.find_max))
@@ -198,6 +208,10 @@ public:
     if (spec_.has_cephfs()) need("cephfs", "CephFS", reference, 0);
     if (spec_.has_ovn()) need("ovn", "OVN", reference, 2);
     if (has_word("zfs btrfs", spec_.local_driver)) need(spec_.local_driver, "the local pool", reference, 0);
+    if (const auto& clock = component_of(has_, "clock");
+        spec_.has_ceph && !clock.name.empty() && !clock.problem.empty())
+      into_.notes.push_back(asked_.name + ": Its clock " + clock.problem +
+                            ", and Ceph needs clocks within 0.05 s; install chrony");
     need("busybox", "the test instance", reference, 0);
     if (spec_.has_ovn() && !spec_.userspace && !has_.kernel_datapath) problem("The kernel has no module openvswitch");
   }
@@ -290,15 +304,24 @@ assigned_disk plan_disk(const inventory& has, const disk_choice& asked, const st
     into.problems.push_back(named + (disk ? disk->problem : "does not exist"));
     return {make_uuid_v4(), asked.path};
   }
-  if (asked.encrypt) into.problems.push_back(named + "cannot be encrypted: that is not supported");
+  if (auto why = use == "Ceph" ? component_of(has, "encryption").problem : "only disks for Ceph can";
+      asked.encrypt && !why.empty())
+    into.problems.push_back(named + "cannot be encrypted: " + why);
+  if (asked.device_class.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_-") != std::string::npos)
+    into.problems.push_back(named + "needs a class of lower-case letters and digits, such as hdd, ssd or nvme");
   if (!disk->contents.empty() && !asked.wipe)
-    into.problems.push_back(named + "holds data (" + disk->contents + "); name it for wiping, or choose another");
+    into.problems.push_back(
+        named + "holds data (" + disk->contents + "); name it for wiping, or choose another" +
+        (get(disk->properties, "osd_uuid").empty() ? "" : ". A reinstalled member keeps its OSDs with --keep-disks"));
   auto size = " (" + std::to_string(disk->size >> 30) + " GiB) ";
   into.notes.push_back(has.name + ": " + asked.path + size +
                        (disk->contents.empty() ? "is used for " : "is WIPED of " + disk->contents + ", and used for ") +
-                       use);
+                       use + (asked.encrypt ? ", encrypted" : ""));
   auto stable = std::ranges::find_if(disk->aliases, [](auto& path) { return path.starts_with("/dev/disk/by-id/"); });
-  return {make_uuid_v4(), stable == disk->aliases.end() ? asked.path : *stable, disk->identity, asked.wipe};
+  return {make_uuid_v4(),       stable == disk->aliases.end() ? asked.path : *stable,
+          disk->identity,       asked.wipe,
+          disk_state::creating, asked.encrypt,
+          asked.device_class};
 }
 
 void design_cloud(cloud_spec& spec, const known_servers& servers, findings& into) {
@@ -323,18 +346,64 @@ assignments plan_servers(cloud_spec& spec, const cloud_setup& asked, const known
     plan_disks(out.back(), one, into);
   }
   if (is_new) design_storage(spec, out, chosen, into);
-  bool needs_uplink =
-      spec.setup.network.type == "direct" ||
-      (spec.has_ovn() && std::ranges::any_of(spec.setup.servers, [](auto& one) { return !one.uplink.empty(); }));
   for (size_t i = 0; i < out.size(); ++i) {
     server_check check{spec, chosen[i], out[i], into};
     if (!chosen[i].is_member) check.joining(reference);
     check.components(reference);
     check.disks(chosen[i].is_member && !is_new);
     check.addresses();
-    check.uplink(needs_uplink);
+    check.uplink(needs_uplink(spec));
   }
   return out;
+}
+
+void choose_uplinks(const network_setup& network, known_servers& servers, findings& into) {
+  for (auto& [asked, has, is_member] : servers) {
+    const host_interface* best = nullptr;
+    for (const auto& one : has.interfaces)
+      if (one.problem.empty() && one.addresses.empty() && (!best || (one.carrier && !best->carrier))) best = &one;
+    if (!best || !asked.uplink.empty() || !has_gateway(network)) continue;
+    asked.uplink = best->name;
+    into.notes.push_back(asked.name + ": The free interface " + best->name + " is used for the uplink");
+  }
+}
+
+assignments plan_service_on(cloud_spec& spec, const change_request& asked, known_servers servers, findings& into) {
+  bool is_ceph = asked.service == "ceph", is_ovn = asked.service == "ovn";
+  if (is_ceph) apply_filters(asked.setup.ceph_filters, false, servers, into);
+  if (is_ovn) choose_uplinks(spec.setup.network, servers, into);
+  if (is_ovn) design_network(spec, servers, into);
+  assignments out;
+  for (const auto& one : servers) {
+    server_check check{spec, one,
+                       out.emplace_back(assignment{
+                           .server = one.asked.name, .address = one.asked.address, .uplink = one.asked.uplink}),
+                       into};
+    if (is_ceph) plan_disks(out.back(), one, into);
+    check.components(servers.front().has);
+    if (is_ceph || is_ovn) check.addresses();
+    if (is_ovn) check.uplink(needs_uplink(spec));
+  }
+  auto hosts = static_cast<size_t>(std::ranges::count_if(out, [](auto& one) { return !one.disks.empty(); }));
+  if (is_ceph && hosts == 0) into.problems.emplace_back("Ceph needs at least one disk");
+  if (is_ceph && hosts < control_members_wanted)
+    into.notes.emplace_back("Fewer than three servers have disks for Ceph, which is not highly available");
+  return out;
+}
+
+void add_service(cloud_spec& spec, const change_request& asked) {
+  spec.adding = asked.service;
+  spec.setup.skip_gateway_test |= asked.setup.skip_gateway_test;
+  if (asked.service == "ovn") {
+    spec.setup.network = asked.setup.network;
+    spec.setup.network.type = "ovn";
+    spec.setup.servers = asked.setup.servers;
+    spec.host_bridge.clear();
+    return;
+  }
+  if (asked.service == "ceph") spec.setup.ceph = asked.setup.ceph;
+  spec.has_ceph = true;
+  spec.setup.ceph.cephfs = asked.service == "cephfs";
 }
 
 } // namespace troupe::cloud

@@ -24,6 +24,15 @@ void design_cloud(cloud_spec& spec, const std::vector<known_server>& servers, fi
 assignments plan_servers(cloud_spec& spec, const cloud_setup& asked, const std::vector<known_server>& servers,
                          const inventory& reference, bool is_new, findings& into);
 
+/// Gives the spec the service and the settings of an "add-service".
+void add_service(cloud_spec& spec, const change_request& asked);
+/// The disks and interfaces of the members for that service. `spec` has it already.
+assignments plan_service_on(cloud_spec& spec, const change_request& asked, std::vector<known_server> servers,
+                            findings& into);
+
+/// As MicroCloud does, chooses a free interface for the servers that name none although the uplink has a gateway.
+void choose_uplinks(const network_setup& network, std::vector<known_server>& servers, findings& into);
+
 /// A disk that the user has named, with a new UUID.
 assigned_disk plan_disk(const inventory& has, const disk_choice& asked, const std::string& use, findings& into);
 

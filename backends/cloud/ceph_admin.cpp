@@ -5,6 +5,8 @@
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
+#include <set>
+
 namespace troupe::cloud {
 namespace {
 
@@ -24,6 +26,12 @@ outcome<json> rbd_listing(names words) {
   auto list = try_parse_json(TRY(run_program(words, {.deadline = std::chrono::seconds{30}})));
   if (!list.is_array()) return fail(fault::backend_failed, "`" + joined(words, " ") + "` has printed no list");
   return list;
+}
+
+// A rule is named troupe-TYPE, or troupe-TYPE-CLASS.
+std::string class_of_rule(const std::string& rule) {
+  auto dash = rule.find('-', own_rule_prefix.size());
+  return dash == std::string::npos ? "" : rule.substr(dash + 1);
 }
 
 std::string osd_name(int number) { return "osd." + std::to_string(number); }
@@ -53,6 +61,10 @@ outcome<ceph_health> ceph_admin::health() {
                   {},
                   status.value("/pgmap/bytes_total"_json_pointer, uint64_t{0}),
                   status.value("/pgmap/bytes_used"_json_pointer, uint64_t{0})};
+  auto figure = [&](const char* name) { return status.value("/pgmap"_json_pointer / name, uint64_t{0}); };
+  out.copies = std::max(figure("degraded_total"), figure("misplaced_total"));
+  out.pending_copies = std::min(out.copies, figure("degraded_objects") + figure("misplaced_objects"));
+  out.recovery_rate = figure("recovering_bytes_per_sec");
   if (out.status.empty()) return fail(fault::backend_failed, "Ceph has returned no health");
   for (const auto& [code, check] : status.value("/health/checks"_json_pointer, json::object_t{}))
     if (!check.value("muted", false))
@@ -108,12 +120,20 @@ outcome<void> ceph_admin::check_may_destroy(const std::vector<int>& osds) {
     if (osd.is_in && std::ranges::count(osds, osd.number) > 0)
       return fail(fault::unavailable, osd_name(osd.number) + " was marked in again");
   TRY(check_safe_to_destroy(TRY(run("osd safe-to-destroy", osd_ids(osds))), osds));
+  return check_recovered();
+}
+
+outcome<void> ceph_admin::check_recovered() {
   TRY(check_groups_recovered(TRY(run("pg dump", {{"dumpcontents", {"pgs_brief"}}}))));
   return check_all_data_available();
 }
 
+outcome<void> ceph_admin::mark_down(const std::vector<int>& osds) {
+  return osds.empty() ? outcome<void>{} : run("osd down", osd_ids(osds)).map([](auto&&) {});
+}
+
 outcome<void> ceph_admin::purge_osd(int number) {
-  TRY(run("osd down", osd_ids({number})));
+  TRY(mark_down({number}));
   return unless_missing(run("osd purge-actual", {{"id", number}, {"yes_i_really_mean_it", true}}));
 }
 
@@ -126,9 +146,9 @@ outcome<void> ceph_admin::check_may_stop(const std::string& monitor) {
   return run("mon ok-to-stop", {{"ids", {monitor}}}).map([](auto&&) {});
 }
 
-outcome<void> ceph_admin::check_all_active() {
+outcome<void> ceph_admin::check_all_active(size_t copies) {
   auto groups = TRY(run("pg dump", {{"dumpcontents", {"pgs_brief"}}}));
-  return check_groups_active(groups, TRY(map()));
+  return check_groups_active(groups, TRY(map()), copies);
 }
 
 outcome<void> ceph_admin::check_all_data_available() {
@@ -165,29 +185,62 @@ outcome<void> ceph_admin::place_host(const std::string& host, const std::string&
 outcome<void> ceph_admin::set_layout(const std::string& type, uint32_t replicas, uint32_t former_replicas) {
   auto rule = std::string{own_rule_prefix} + type;
   TRY(run("osd crush rule create-replicated", {{"name", rule}, {"root", "default"}, {"type", type}}));
-  std::map<int, std::string> own_rules{{0, ""}};
-  for (auto& one : TRY(run("osd crush rule dump")))
-    if (auto name = one.value("rule_name", ""); name.starts_with(own_rule_prefix))
-      own_rules[one.value("rule_id", 0)] = name;
-  for (auto& [id, name] : own_rules)
+  auto rules = TRY(own_rules());
+  for (auto& [id, name] : rules)
     if (name == rule)
       TRY(run("config set",
               {{"who", "global"}, {"name", "osd_pool_default_crush_rule"}, {"value", std::to_string(id)}}));
   auto size = std::to_string(replicas);
   TRY(run("config set", {{"who", "global"}, {"name", "osd_pool_default_size"}, {"value", size}}));
-  for (auto now = TRY(map()); auto& [name, its_rule, its_size] : now.pools) {
-    if (!own_rules.contains(its_rule)) continue;
-    TRY(run("osd pool set", {{"pool", name}, {"var", "crush_rule"}, {"val", rule}}));
+  for (auto now = TRY(map()); auto& [name, its_rule, its_size, min_size] : now.pools) {
+    if (!rules.contains(its_rule)) continue;
+    TRY(set_device_class(name, type, class_of_rule(rules[its_rule])));
     if (replicas != former_replicas && its_size == former_replicas)
       TRY(run("osd pool set", {{"pool", name}, {"var", "size"}, {"val", size}, {"yes_i_really_mean_it", true}}));
   }
   return {};
 }
 
-outcome<names> ceph_admin::pools() {
-  names out;
-  for (auto now = TRY(map()); auto& pool : now.pools) out.push_back(pool.name);
+outcome<std::map<int, std::string>> ceph_admin::own_rules() {
+  std::map<int, std::string> out{{0, ""}};
+  for (auto all = TRY(run("osd crush rule dump")); const auto& one : all)
+    if (auto name = one.value("rule_name", ""); name.starts_with(own_rule_prefix)) out[one.value("rule_id", 0)] = name;
   return out;
+}
+
+outcome<void> ceph_admin::set_device_class(const std::string& pool, const std::string& type,
+                                           const std::string& device_class) {
+  auto name = std::string{own_rule_prefix} + type + (device_class.empty() ? "" : '-' + device_class);
+  json rule{{"name", name}, {"root", "default"}, {"type", type}};
+  if (!device_class.empty()) rule["class"] = device_class;
+  TRY(run("osd crush rule create-replicated", rule));
+  return run("osd pool set", {{"pool", pool}, {"var", "crush_rule"}, {"val", name}}).map([](auto&&) {});
+}
+
+outcome<config_map> ceph_admin::device_classes() {
+  config_map out;
+  auto rules = TRY(own_rules());
+  for (auto all = TRY(pools()); const auto& pool : all)
+    if (auto name = class_of_rule(rules[pool.rule]); !name.empty()) out[pool.name] = name;
+  return out;
+}
+
+outcome<uint64_t> ceph_admin::stored_in(const std::string& pool) { return TRY(calls_.space_of(pool)).used; }
+
+outcome<void> ceph_admin::set_min_size(const std::string& pool, uint32_t copies) {
+  return unless_missing(run("osd pool set", {{"pool", pool}, {"var", "min_size"}, {"val", std::to_string(copies)}}));
+}
+
+outcome<std::vector<osd_pool_facts>> ceph_admin::pools() { return TRY(map()).pools; }
+
+outcome<int> ceph_admin::oldest_monitor() {
+  std::set<int> releases;
+  for (auto all = TRY(run("mon metadata")); const auto& one : all)
+    if (auto version = one.value("ceph_version_short", "");
+        auto major = parse_number<int>(version.substr(0, version.find('.'))))
+      releases.insert(*major);
+  return releases.empty() ? fail(fault::backend_failed, "Ceph has returned no version")
+                          : outcome<int>{*releases.begin()};
 }
 
 outcome<names> ceph_admin::rbd_images(const std::string& pool) {

@@ -43,8 +43,8 @@ outcome<osd_map> parse_osd_map(const json& reply) {
                                                      osd.at("up_from").get<int64_t>() != 0,
                                                      osd.at("in").get<int>() != 0};
     for (auto& pool : list_at(reply, "pools"))
-      out.pools.push_back(
-          {pool.at("pool_name").get<std::string>(), pool.at("crush_rule").get<int>(), pool.at("size").get<uint32_t>()});
+      out.pools.push_back({pool.at("pool_name").get<std::string>(), pool.at("crush_rule").get<int>(),
+                           pool.at("size").get<uint32_t>(), pool.value("min_size", 0U)});
     return out;
   });
 }
@@ -63,7 +63,8 @@ outcome<std::map<int, osd_space>> parse_osd_space(const json& reply, const osd_m
       auto size = bytes("kb") > 0 ? bytes("kb") : std::ldexp(weight, 40);
       auto capacity = usable.contains(number) && weight > 0 ? size * map.backfill_ratio - bytes("kb_used_meta") : 0;
       out[number] = {static_cast<uint64_t>(bytes("kb_used_data") + bytes("kb_used_omap")),
-                     static_cast<uint64_t>(std::max(capacity, 0.0))};
+                     static_cast<uint64_t>(std::max(capacity, 0.0)), static_cast<uint64_t>(bytes("kb")),
+                     node.value("kb_used", uint64_t{0}) * 1024, node.value("device_class", "")};
     }
     return out;
   });
@@ -87,7 +88,7 @@ outcome<void> check_ok_to_stop(const json& reply) {
   });
 }
 
-outcome<void> check_groups_active(const json& reply, const osd_map& map) {
+outcome<void> check_groups_active(const json& reply, const osd_map& map, size_t copies) {
   std::set<int> up{std::numeric_limits<int>::max()}; // a missing shard of an erasure-coded pool
   for (auto& [uuid, osd] : map.osds)
     if (osd.is_up) up.insert(osd.number);
@@ -98,6 +99,7 @@ outcome<void> check_groups_active(const json& reply, const osd_map& map) {
       auto named = "Ceph's placement group " + group.at("pgid").get<std::string>();
       if (auto state = group.at("state").get<std::string>(); !has_state(state, "active") || has_state(state, "stale"))
         return fail(fault::unavailable, named + " is " + state);
+      if (list_at(group, "acting").size() < copies) return fail(fault::unavailable, named + " has too few copies");
       for (auto& osd : list_at(group, "acting"))
         if (!up.contains(osd.get<int>()))
           return fail(fault::unavailable, named + " has not reported since osd." + dump_json(osd) + " stopped");

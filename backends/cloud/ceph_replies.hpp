@@ -18,7 +18,7 @@ struct osd_facts {
 struct osd_pool_facts {
   std::string name;
   int rule = -1;
-  uint32_t size = 0;
+  uint32_t size = 0, min_size = 0;
 };
 struct osd_map {
   std::map<std::string, osd_facts> osds; // by UUID
@@ -31,6 +31,8 @@ outcome<osd_map> parse_osd_map(const nlohmann::json& reply);
 struct osd_space {
   uint64_t data = 0;
   uint64_t capacity = 0; // for data that Ceph moves there; 0 if it is down or out
+  uint64_t size = 0, used = 0;
+  std::string device_class = {};
 };
 /// `osd df`, by the OSD's number.
 outcome<std::map<int, osd_space>> parse_osd_space(const nlohmann::json& reply, const osd_map& map);
@@ -39,8 +41,9 @@ outcome<std::map<int, osd_space>> parse_osd_space(const nlohmann::json& reply, c
 outcome<void> check_safe_to_destroy(const nlohmann::json& reply, const std::vector<int>& osds);
 /// `osd ok-to-stop`.
 outcome<void> check_ok_to_stop(const nlohmann::json& reply);
-/// `pg dump pgs_brief`: every placement group is active on OSDs that are up in `map`, which is more recent.
-outcome<void> check_groups_active(const nlohmann::json& reply, const osd_map& map);
+/// `pg dump pgs_brief`: every placement group is active on at least `copies` OSDs that are up in `map`, which is more
+/// recent.
+outcome<void> check_groups_active(const nlohmann::json& reply, const osd_map& map, size_t copies = 0);
 /// `pg dump pgs_brief`: no placement group waits for objects. Its OSDs may be fetching the only copy from an OSD that
 /// is out, which `osd safe-to-destroy` lists nevertheless. Copies for which there is no OSD do not count.
 outcome<void> check_groups_recovered(const nlohmann::json& reply);

@@ -1,5 +1,6 @@
 #include "backends/cloud/ceph_services.hpp"
 
+#include "backends/cloud/disk_encryption.hpp"
 #include "backends/cloud/host_disks.hpp"
 #include "backends/cloud/service_files.hpp"
 #include "backends/storage/run_program.hpp"
@@ -9,6 +10,7 @@
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 
+#include <cstring>
 #include <pwd.h>
 
 namespace troupe::cloud {
@@ -69,9 +71,7 @@ names daemon_command(const share& of, const std::string& kind, const std::string
   return out;
 }
 
-std::string control_directory(const share& of, const std::string& kind) {
-  return of.directory + "/control-" + std::to_string(of.own.control_serial) + '/' + kind;
-}
+std::string control_directory(const share& of, const std::string& kind) { return of.control_directory() + '/' + kind; }
 
 std::string osd_directory(const share& of, const assigned_disk& disk) { return of.directory + "/osd-" + disk.uuid; }
 
@@ -104,6 +104,24 @@ outcome<void> create_monitor(const share& of, const std::string& data, file_owne
       daemon_command(of, "mon", of.own.service_name, draft, {"--mkfs", "--monmap=" + map, "--keyring=" + keyring}),
       {lock.get()}));
   for (auto& path : {map, keyring}) TRY(remove_path(path));
+  return publish(draft, data);
+}
+
+// Ceph's procedure for monitors without a quorum, on a copy of the store.
+outcome<void> inherit_monitor(const share& of, const std::string& data) {
+  auto lock = TRY(try_lock(data + ".lock"));
+  auto draft = data + ".draft", map = draft + "/monmap";
+  auto run = [&](const names& command) { return run_program(command, {lock.get()}); };
+  TRY(remove_path(draft));
+  TRY(run({"cp", "--archive", newest_control_data(of.directory, of.own.control_serial, "mon"), draft}));
+  TRY(run(daemon_command(of, "mon", of.own.service_name, draft, {"--extract-monmap=" + map})));
+  auto listed = TRY(run({"monmaptool", "--print", map}));
+  for (auto line : split(listed, '\n')) // "0: [v2:10.0.0.1:3300/0,v1:10.0.0.1:6789/0] mon.m1-1"
+    if (auto words = split(line, ' '); words.size() > 2 && words[2].starts_with("mon."))
+      TRY(run({"monmaptool", "--rm", std::string{trimmed(words[2].substr(4), ";")}, map}));
+  TRY(run({"monmaptool", "--addv", of.own.service_name, monitor_addresses(of.own), map}));
+  TRY(run(daemon_command(of, "mon", of.own.service_name, draft, {"--inject-monmap=" + map})));
+  TRY(remove_path(map));
   return publish(draft, data);
 }
 
@@ -155,6 +173,7 @@ outcome<void> create_osd_directory(const share& of, ceph_admin& ceph, const assi
   auto osds = TRY(ceph.osds());
   auto known = osds[disk.uuid];
   bool is_new = disk.state == disk_state::creating && !known.has_been_up;
+  if (is_new) TRY(lock_disk(disk));
   auto device = is_new ? TRY(blank_device(of, disk, osds)) : device_of(of, disk);
   if (device.empty()) return fail(fault::not_found, "The Ceph disk " + disk.path + " is missing");
   if (!is_new && known.number < 0) return fail(fault::invalid, "Ceph no longer knows the OSD on " + device);
@@ -163,6 +182,8 @@ outcome<void> create_osd_directory(const share& of, ceph_admin& ceph, const assi
       TRY(ceph.keyring_of("osd." + id, {"mon", "allow profile osd", "mgr", "allow profile osd", "osd", "allow *"}));
   TRY(remove_path(draft));
   TRY(ensure_directory(draft, 0700, user));
+  if (is_new && disk.encrypt) TRY(encrypt_disk(of, disk, device, lock.get()));
+  device = TRY(unlock_disk(of, disk, device));
   TRY(link_osd_disk(draft, device));
   TRY(give_device(device, user));
   if (is_new) {
@@ -173,6 +194,7 @@ outcome<void> create_osd_directory(const share& of, ceph_admin& ceph, const assi
     TRY(run_program({"chown", "--recursive", "--no-dereference", "ceph:ceph", draft}));
   }
   TRY(ensure_file(draft + "/keyring", keyring, 0600, user));
+  if (!disk.device_class.empty()) TRY(ensure_file(draft + "/crush_device_class", disk.device_class, 0600, user));
   TRY(remove_path(draft + "/block"));
   return publish(draft, data);
 }
@@ -180,7 +202,7 @@ outcome<void> create_osd_directory(const share& of, ceph_admin& ceph, const assi
 } // namespace
 
 std::string device_of(const share& of, const assigned_disk& disk) {
-  return find_osd_device(disk.uuid, {osd_directory(of, disk) + "/block", disk.path});
+  return find_osd_device(disk.uuid, {disk.encrypt ? "" : osd_directory(of, disk) + "/block", disk.path});
 }
 
 std::string make_ceph_key() {
@@ -209,8 +231,22 @@ outcome<void> remove_ceph_config() {
 outcome<names> prepare_monitor(const share& of) {
   auto user = TRY(prepare_ceph_user());
   auto data = control_directory(of, "mon");
-  if (!path_exists(data)) TRY(create_monitor(of, data, user));
+  if (!path_exists(data)) TRY(of.own.inherits ? inherit_monitor(of, data) : create_monitor(of, data, user));
   return daemon_command(of, "mon", of.own.service_name, data, {"--foreground"});
+}
+
+// Opening the store creates files in it, which must be the monitor's.
+outcome<uint64_t> monitor_store_version(const share& of) {
+  auto data = newest_control_data(of.directory, of.own.control_serial, "mon"), file = data + "/last_committed";
+  if (data.empty()) return 0;
+  TRY(run_program({"setpriv", "--reuid=ceph", "--regid=ceph", "--clear-groups", "/usr/bin/ceph-kvstore-tool", "rocksdb",
+                   data + "/store.db", "get", "paxos", "last_committed", "out", file}));
+  auto bytes = TRY(read_whole_file(file));
+  TRY(remove_path(file));
+  uint64_t version = 0;
+  if (bytes.size() != sizeof version) return fail(fault::corrupt, "The monitor's store in " + data + " has no version");
+  std::memcpy(&version, bytes.data(), sizeof version);
+  return le64toh(version);
 }
 
 outcome<names> prepare_keyed_daemon(const share& of, ceph_admin& ceph, const std::string& kind) {
@@ -242,6 +278,7 @@ outcome<prepared_osd> prepare_osd(const share& of, ceph_admin& ceph, const assig
 outcome<void> grant_osd_disk(const share& of, const assigned_disk& disk) {
   auto device = device_of(of, disk);
   if (device.empty()) return fail(fault::not_found, "The Ceph disk " + disk.path + " is missing");
+  device = TRY(unlock_disk(of, disk, device));
   TRY(link_osd_disk(osd_directory(of, disk), device));
   return give_device(device, TRY(ceph_user()));
 }
@@ -250,6 +287,7 @@ outcome<void> destroy_osd(const share& of, const assigned_disk& disk) {
   auto data = osd_directory(of, disk);
   if (!path_exists(data + ".lock")) return {};
   auto lock = TRY(try_lock(data + ".lock"));
+  TRY(lock_disk(disk));
   auto device = device_of(of, disk);
   if (device.empty() && !path_exists(data)) device = disk.path;
   auto erased = erase_disk(device, [&](const disk_labels& found) {

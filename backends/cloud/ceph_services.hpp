@@ -16,6 +16,8 @@ outcome<void> remove_ceph_config();
 bool has_foreign_ceph_config();
 
 outcome<names> prepare_monitor(const share& of);
+/// The last commit in the newest store of this host's monitor, which is stopped.
+outcome<uint64_t> monitor_store_version(const share& of);
 /// `kind`: "mgr" or "mds". Needs the monitors only the first time.
 outcome<names> prepare_keyed_daemon(const share& of, ceph_admin& ceph, const std::string& kind);
 

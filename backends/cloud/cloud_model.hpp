@@ -45,11 +45,13 @@ struct inventory {
 struct disk_choice {
   std::string path;
   bool wipe = false, encrypt = false;
+  std::string device_class = {};
 };
 struct disk_filter {
   std::string find;
   uint32_t find_min = 0, find_max = 0;
   bool wipe = false, encrypt = false;
+  std::string device_class = {};
 };
 struct server_setup {
   std::string name, address = {}, uplink = {}, underlay = {};
@@ -78,6 +80,8 @@ struct change_request {
   std::vector<disk_choice> disks = {};
   bool force = false, skip_install = false;
   std::string replaces = {};
+  bool keep_disks = false;
+  std::string service = {}, pool = {}, device_class = {};
 };
 
 // ---- records
@@ -87,6 +91,8 @@ struct assigned_disk {
   std::string uuid, path = {}, identity = {};
   bool wipe = false;
   disk_state state = disk_state::creating;
+  bool encrypt = false;
+  std::string device_class = {};
 };
 
 enum class control_role : uint8_t { none, founding, joining, active, retiring };
@@ -102,6 +108,8 @@ struct assignment {
   bool maintenance = false, leaving = false, released = false, was_member = false;
   std::string https_address = {};
   uint32_t installs = 0, control_restarts = 0, disk_restarts = 0, revision = 0;
+  bool held = false, inherits = false, keeps_disks = false;
+  std::string reboot_from = {};
 
   /// The IP address in `address`.
   std::string host() const {
@@ -114,7 +122,8 @@ using assignments = std::vector<assignment>;
 struct osd_number {
   std::string uuid;
   int number = -1;
-  std::string device = {}, serial = {}, problem = {};
+  std::string device = {}, serial = {}, problem = {}, smart = {};
+  int wear = -1;
 };
 struct member_status {
   uint32_t revision = 0;
@@ -127,6 +136,10 @@ struct member_status {
   std::string install_problem = {};
   uint32_t control_restarts = 0, disk_restarts = 0;
   bool lacks_only_disks = false;
+  config_map services = {};
+  std::string boot_id = {}, database_server = {};
+  uint64_t store_version = 0;
+  uint32_t recoveries = 0;
 };
 
 /// The number is -1 if the disk has no OSD yet.
@@ -164,7 +177,10 @@ struct cloud_spec {
   cloud_origin origin = {};
   names stopped_instances = {};
   std::string healing_threshold = {};
-  bool had_noout = false;
+  bool had_noout = false, upgrading = false, upgrade_sets_noout = false;
+  std::string adding = {};
+  uint32_t recoveries = 0;
+  names lowered_pools = {};
 
   bool has_ovn() const { return setup.network.type == "ovn"; }
   bool has_cephfs() const { return has_ceph && setup.ceph.cephfs; }
@@ -182,6 +198,7 @@ struct job_record {
   names done = {};
   std::vector<assigned_disk> disks = {};
   bool is_lost = false;
+  assignments planned = {};
 };
 
 /// All that one member needs to run its share.
@@ -191,6 +208,9 @@ struct share {
   cloud_secrets secrets;
   assignments members;
   assignment own;
+
+  /// Of this term of the control role.
+  std::string control_directory() const { return directory + "/control-" + std::to_string(own.control_serial); }
 };
 
 } // namespace troupe::cloud

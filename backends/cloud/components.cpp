@@ -12,6 +12,7 @@
 
 #include <elf.h>
 #include <netinet/in.h>
+#include <sys/timex.h>
 
 namespace troupe::cloud {
 namespace {
@@ -71,6 +72,17 @@ component ovn_component(bool runs_cloud) {
   return out;
 }
 
+component encryption_component() {
+  if (!is_installed("cryptsetup")) return {"encryption", {}, "the package cryptsetup-bin is not installed"};
+  bool has_module = path_exists("/sys/module/dm_crypt") || run_program({"modprobe", "--dry-run", "dm_crypt"});
+  return {"encryption", {}, has_module ? "" : "the kernel has no module dm_crypt"};
+}
+
+component clock_component() {
+  timex state{};
+  return {"clock", {}, ::adjtimex(&state) == TIME_ERROR ? "is not synchronized" : ""};
+}
+
 component driver_component(const char* name, const char* problem) {
   auto version = find_storage_driver(name)->version();
   return {name, version, version.empty() ? problem : ""};
@@ -94,6 +106,8 @@ bool has_interpreter(const std::string& program) {
 std::vector<component> list_components(bool runs_cloud) {
   return {ceph_component(runs_cloud),
           cephfs_component(),
+          encryption_component(),
+          clock_component(),
           ovn_component(runs_cloud),
           driver_component("zfs", "ZFS is not installed"),
           driver_component("btrfs", "the package btrfs-progs is not installed"),

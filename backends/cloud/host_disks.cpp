@@ -1,5 +1,6 @@
 #include "backends/cloud/host_disks.hpp"
 
+#include "backends/cloud/disk_encryption.hpp"
 #include "backends/cloud/service_files.hpp"
 #include "backends/storage/pool_disks.hpp"
 #include "backends/storage/run_program.hpp"
@@ -120,10 +121,14 @@ std::string problem_of(const host_disk& disk, const nlohmann::json& listed) {
 std::string osd_label_in(const unique_fd& device) {
   constexpr std::string_view magic = "bluestore block device\n";
   constexpr size_t uuid_length = 36;
-  std::string found(magic.size() + uuid_length, '\0');
+  constexpr size_t luks_label_at = 24, luks_uuid_at = 168;
+  std::string found(luks_uuid_at + uuid_length, '\0');
   ::posix_fadvise(device.get(), 0, disk_end_bytes, POSIX_FADV_DONTNEED); // BlueStore writes past the page cache
-  if (::pread(device.get(), found.data(), found.size(), 0) <= 0 || !found.starts_with(magic)) return {};
-  auto uuid = found.substr(magic.size());
+  if (::pread(device.get(), found.data(), found.size(), 0) <= 0) return {};
+  bool is_encrypted =
+      found.starts_with("LUKS\xba\xbe") && std::string_view{&found[luks_label_at]} == encrypted_osd_label;
+  if (!is_encrypted && !found.starts_with(magic)) return {};
+  auto uuid = found.substr(is_encrypted ? luks_uuid_at : magic.size(), uuid_length);
   return uuid.find_first_not_of("0123456789abcdef-") == uuid.npos ? uuid : "";
 }
 

@@ -50,7 +50,13 @@ outcome<void> create_database(const share& of, const ovn_database& database, con
     is_first &= member.control_serial > of.own.control_serial;
   }
   if (!is_first && others.empty()) return fail(fault::invalid, "The only copy of " + file + " is missing");
-  names command{"ovsdb-tool", election_timer, "create-cluster", draft, schema_file(database), own};
+  auto content = of.own.inherits ? file + ".standalone" : schema_file(database);
+  if (of.own.inherits) {
+    auto former = newest_control_data(of.directory, of.own.control_serial, std::string{database.word} + ".db");
+    TRY(remove_path(content));
+    TRY(run_program({"ovsdb-tool", "cluster-to-standalone", content, former}, {lock.get()}));
+  }
+  names command{"ovsdb-tool", election_timer, "create-cluster", draft, content, own};
   if (!is_first) {
     command = {"ovsdb-tool", "join-cluster", draft, std::string{database.name}, own};
     command.insert(command.end(), others.begin(), others.end());
@@ -103,8 +109,7 @@ outcome<tls_files> write_ovn_keys(const share& of) {
 
 outcome<names> prepare_database(const share& of, const ovn_database& database) {
   auto keys = TRY(write_ovn_keys(of));
-  auto file =
-      of.directory + "/control-" + std::to_string(of.own.control_serial) + '/' + std::string{database.word} + ".db";
+  auto file = of.control_directory() + '/' + std::string{database.word} + ".db";
   if (!path_exists(file)) TRY(create_database(of, database, file));
   return server_command("/usr/sbin/ovsdb-server", database.word, keys,
                         {"--remote=pssl:" + std::to_string(database.port) + ':' + bracketed(of.own.host()),
@@ -153,6 +158,21 @@ outcome<std::map<std::string, int64_t>> progress_of_chassis() {
   for (auto row : split_nonempty(rows, '\n'))
     out[std::string{row.substr(row.find(',') + 1)}] = TRY(change_number(row.substr(0, row.find(','))));
   return out;
+}
+
+outcome<bool> has_installed_schemas() {
+  for (const auto& database : ovn_databases) {
+    auto stored =
+        TRY(as_unavailable(run_program({"ovsdb-client", tool_timeout, "--no-leader-only", "get-schema-version",
+                                        "unix:" + runtime_file(database.word, ".sock"), std::string{database.name}})));
+    if (stored != TRY(run_program({"ovsdb-tool", "schema-version", schema_file(database)}))) return false;
+  }
+  return true;
+}
+
+outcome<std::string> database_server_version() {
+  return as_unavailable(run_program(
+      {"ovs-appctl", tool_timeout, "--target=" + runtime_file(southbound_database.word, ".ctl"), "version"}));
 }
 
 outcome<void> convert_databases(const share& of) {

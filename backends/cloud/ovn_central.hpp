@@ -38,6 +38,9 @@ outcome<void> delete_chassis(const std::string& name);
 outcome<int64_t> probe_northd();
 /// The last such change that each chassis has applied, by its name.
 outcome<std::map<std::string, int64_t>> progress_of_chassis();
+/// Whether the databases have the installed schemas.
+outcome<bool> has_installed_schemas();
+outcome<std::string> database_server_version();
 /// Converts the databases to the installed schemas.
 outcome<void> convert_databases(const share& of);
 

@@ -8,6 +8,7 @@
 #include "runtime/base/uuid.hpp"
 
 #include <chrono>
+#include <net/if.h>
 
 namespace troupe::cloud {
 namespace {
@@ -57,6 +58,11 @@ outcome<void> start_chassis_units() {
   return restart_early_vswitchd();
 }
 
+outcome<void> restart_controller_unit() {
+  return has_chassis_units() ? run_program({"systemctl", "try-restart", "ovn-controller"}).map([](auto&&) {})
+                             : outcome<void>{};
+}
+
 outcome<std::map<std::string, names>> prepare_chassis_programs(const share& of) {
   for (auto& path : names{vswitch_run, "/var/log/openvswitch", "/run/ovn", "/var/log/ovn"})
     TRY(ensure_directory(path, 0755));
@@ -93,6 +99,7 @@ outcome<std::string> configure_chassis(const share& of, const std::string& tunne
                                        {"system-id", name},
                                        {"ovn-remote", servers_of(southbound_database, of.members)},
                                        {"ovn-encap-type", "geneve"},
+                                       {"ovn-match-northd-version", of.spec.upgrading ? "true" : "false"},
                                        {"ovn-encap-ip", tunnel_address},
                                        {"ovn-bridge-datapath-type", datapath}})
     command.push_back("external_ids:" + key + "=\"" + value + '"');
@@ -103,8 +110,14 @@ outcome<std::string> configure_chassis(const share& of, const std::string& tunne
 }
 
 outcome<void> add_tunnel_bridge(const std::string& bridge, const std::string& port) {
+  // This datapath does not notice that a link was created again, as for a new address.
+  auto index = std::to_string(::if_nametoindex(port.c_str()));
+  if (auto known = TRY(vsctl({"--if-exists", "get", "Interface", port, "external_ids:troupe-link"}));
+      trimmed(known, "\"") != index)
+    TRY(vsctl({"--if-exists", "del-port", port}));
   TRY(vsctl({"--may-exist", "add-br", bridge, "--", "set", "Bridge", bridge, "datapath_type=netdev", "--",
-             "--may-exist", "add-port", bridge, port}));
+             "--may-exist", "add-port", bridge, port, "--", "set", "Interface", port,
+             "external_ids:troupe-link=" + index}));
   // In Open vSwitch 3.1, this datapath can keep the old actions of a cached flow with wildcards.
   auto target = has_chassis_units() ? "ovs-vswitchd" : vswitch_control;
   return run_program({"ovs-appctl", "--timeout=20", "--target=" + target, "upcall/disable-megaflows"}).map([](auto&&) {
@@ -117,8 +130,8 @@ outcome<void> unconfigure_chassis(const std::string& tunnel_bridge) {
   if (!has_chassis_units())
     static_cast<void>(vsctl({"--if-exists", "del-br", "br-int", "--", "--if-exists", "del-br", tunnel_bridge}));
   return vsctl({"--no-wait", "--if-exists", "del-br", tunnel_bridge, "--", "del-ssl", "--", "remove", "Open_vSwitch",
-                ".", "external_ids", cloud_mark, "ovn-remote", "ovn-encap-type", "ovn-encap-ip",
-                "ovn-bridge-datapath-type"})
+                ".", "external_ids", cloud_mark, "ovn-remote", "ovn-match-northd-version", "ovn-encap-type",
+                "ovn-encap-ip", "ovn-bridge-datapath-type"})
       .map([](auto&&) {});
 }
 

@@ -13,6 +13,8 @@ std::string chassis_obstacle();
 
 /// Starts the units. Restarts an ovs-vswitchd that has started too early in the boot, and so forwards nothing.
 outcome<void> start_chassis_units();
+/// The flows stay meanwhile. Does nothing without systemd.
+outcome<void> restart_controller_unit();
 /// Without systemd: the commands of the three programs, by name.
 outcome<std::map<std::string, names>> prepare_chassis_programs(const share& of);
 

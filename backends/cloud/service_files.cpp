@@ -59,4 +59,10 @@ outcome<unique_fd> try_lock(const std::string& path) {
   return fail(fault::unavailable, "A program that an earlier daemon has started still holds " + path);
 }
 
+std::string newest_control_data(const std::string& directory, uint32_t last_serial, const std::string& name) {
+  for (auto serial = last_serial; serial > 0; --serial)
+    if (auto path = directory + "/control-" + std::to_string(serial) + '/' + name; path_exists(path)) return path;
+  return {};
+}
+
 } // namespace troupe::cloud

@@ -22,6 +22,9 @@ outcome<void> remove_path(const std::string& path);
 /// Gives a finished directory or file its name, once all of it is on disk.
 outcome<void> publish(const std::string& draft, const std::string& path);
 
+/// DIRECTORY/control-N/NAME with the highest N that exists; empty if there is none.
+std::string newest_control_data(const std::string& directory, uint32_t last_serial, const std::string& name);
+
 /// Locks that file. A program that gets the descriptor keeps the lock if the daemon dies. unavailable: it is locked.
 outcome<unique_fd> try_lock(const std::string& path);
 

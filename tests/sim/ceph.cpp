@@ -4,9 +4,11 @@
 #include "backends/cloud/ceph_admin.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
+#include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 #include "tests/sim/client.hpp"
 #include "tests/sim/guests.hpp"
+#include "tests/sim/setup.hpp"
 
 #include <algorithm>
 #include <set>
@@ -24,6 +26,10 @@ struct simulated_osd {
   std::map<const host*, bool> was_listed_down = {}; // when that host last asked
 };
 std::map<std::string, simulated_osd> all_osds; // by UUID
+std::map<std::string, host*> monitor_map;      // by the options that name their stores
+std::set<std::string> known_monitors;
+uint32_t min_size = 2;
+bool is_full = false;
 
 bool runs(const host& on, const std::string& part_of_command) {
   return std::ranges::any_of(on.processes,
@@ -63,11 +69,22 @@ void move_data() {
   }
 }
 
+// A new monitor joins by itself.
+bool has_monitor_quorum() {
+  size_t running = std::ranges::count_if(monitor_map, [](auto& one) { return runs(*one.second, one.first); });
+  if (!monitor_map.empty() && 2 * running <= monitor_map.size()) return false;
+  for (auto* one : hosts())
+    for (const auto& [pid, process] : one->processes)
+      for (auto word : split(process.name, ' '))
+        if (word.starts_with("--mon-data=") && known_monitors.emplace(word).second) monitor_map.emplace(word, one);
+  return !monitor_map.empty();
+}
+
 outcome<void> ask_monitors(const std::string& command) {
-  auto monitors = std::ranges::count_if(hosts(), [](auto* one) { return runs(*one, "ceph-mon"); });
+  bool has_quorum = has_monitor_quorum();
   if (!command.empty() && !driver_call("ceph " + command)) return fail(fault::unavailable, "Ceph does not answer");
   wait_for(latency(5ms, 500ms));
-  return monitors >= 2 ? outcome<void>{} : fail(fault::unavailable, "Ceph's monitors have no quorum");
+  return has_quorum ? outcome<void>{} : fail(fault::unavailable, "Ceph's monitors have no quorum");
 }
 
 outcome<void> require_of_ceph(const std::function<bool()>& holds, const char* otherwise) {
@@ -89,6 +106,7 @@ batch first_cloud_records() {
   batch out{{}, {put_record(spec), put_record(cloud_secrets{"a", "b", "c", "d"})}};
   for (auto* one : hosts()) {
     assignment member{.id = one->id, .server = one->name, .service_name = one->name, .ceph_address = "127.0.0.1"};
+    member.address = address_of_host(*one);
     member.control = one->id <= 3 ? control_role::founding : control_role::none;
     member.control_serial = member.revision = one->id;
     for (auto& path : disks_of(*one))
@@ -132,6 +150,14 @@ std::string unfinished_cloud_work(const host& member) {
   return {};
 }
 
+void fill_ceph() { is_full = true; }
+
+void inject_monitor_map() { monitor_map.clear(); }
+
+bool has_data() {
+  return count_osds([](auto&, auto& osd) { return osd.has_copy; }) > 0;
+}
+
 void lose_copy(const std::string& osd_uuid, std::optional<bool> by_force) {
   auto osd = all_osds.find(osd_uuid);
   if (osd == all_osds.end() || !osd->second.has_been_up) return; // an interrupted creation
@@ -164,6 +190,7 @@ outcome<std::map<std::string, osd_facts>> ceph_admin::osds() {
 // Ceph reuses the lowest free number.
 outcome<int> ceph_admin::register_osd(const std::string& uuid) {
   TRY(ask_monitors("osd new " + uuid));
+  sim::is_full = false;
   int number = 0;
   while (sim::count_osds([&](auto&, auto& osd) { return osd.number == number; }) > 0) ++number;
   return all_osds.try_emplace(uuid, sim::simulated_osd{&sim::current_host(), number}).first->second.number;
@@ -191,7 +218,8 @@ outcome<void> ceph_admin::purge_osd(int number) {
 }
 
 outcome<void> ceph_admin::check_may_stop(const std::vector<int>& osds) {
-  return sim::require_of_ceph([&] { return sim::copies_up(osds) >= 2; }, "Ceph cannot do without these OSDs");
+  return sim::require_of_ceph([&] { return sim::copies_up(osds) >= sim::min_size; },
+                              "Ceph cannot do without these OSDs");
 }
 
 outcome<void> ceph_admin::check_may_destroy(const std::vector<int>& osds) {
@@ -201,21 +229,56 @@ outcome<void> ceph_admin::check_may_destroy(const std::vector<int>& osds) {
   return sim::require_of_ceph([&] { return sim::count_osds(is_needed) == 0; }, "Ceph still needs the data");
 }
 
-outcome<void> ceph_admin::check_all_active() { return check_may_stop(std::vector<int>{}); }
+outcome<void> ceph_admin::check_all_active(size_t copies) {
+  return sim::require_of_ceph([&] { return sim::copies_up() >= std::max<size_t>(copies, sim::min_size); },
+                              "The data is not available");
+}
+
+outcome<void> ceph_admin::check_recovered() {
+  auto is_recovered = [] {
+    return sim::copies_up() >= sim::replicas || sim::count_osds([](auto& uuid, auto& osd) {
+                                                  return osd.is_in && sim::is_up(uuid) && !sim::has_placed_copy(osd.on);
+                                                }) == 0;
+  };
+  return sim::require_of_ceph(is_recovered, "Ceph still needs the data").and_then([&] { return check_all_active(); });
+}
+
+outcome<void> ceph_admin::remove_control(const std::string& name) {
+  TRY(ask_monitors("mon rm " + name));
+  std::erase_if(sim::monitor_map, [&](auto& one) { return name.starts_with(one.second->name); });
+  return {};
+}
+
+outcome<uint64_t> ceph_admin::stored_in(const std::string&) { return 1; }
+
+outcome<void> ceph_admin::set_min_size(const std::string&, uint32_t copies) {
+  return ask_monitors("osd pool set").map([&] { sim::min_size = copies; });
+}
+
+outcome<void> ceph_admin::set_device_class(const std::string&, const std::string&, const std::string&) {
+  return ask_monitors("osd pool set");
+}
+outcome<config_map> ceph_admin::device_classes() { return config_map{}; }
+outcome<void> ceph_admin::mark_down(const std::vector<int>&) { return ask_monitors("osd down"); }
+outcome<int> ceph_admin::oldest_monitor() { return 0; }
 outcome<void> ceph_admin::check_all_data_available() { return check_all_active(); }
 outcome<void> ceph_admin::check_may_stop(const std::string&) { return ask_monitors(""); }
 outcome<void> ceph_admin::check_in_quorum(const std::string&) { return ask_monitors(""); }
 outcome<void> ceph_admin::set_noout(const std::string&, bool) { return ask_monitors("osd set"); }
 outcome<bool> ceph_admin::has_noout() { return false; }
-outcome<void> ceph_admin::remove_control(const std::string& name) { return ask_monitors("mon rm " + name); }
 outcome<void> ceph_admin::remove_host(const std::string& name) { return ask_monitors("osd crush rm " + name); }
 outcome<void> ceph_admin::place_host(const std::string&, const std::string&) { return ask_monitors("osd crush move"); }
 outcome<void> ceph_admin::set_layout(const std::string&, uint32_t, uint32_t) { return ask_monitors("osd pool set"); }
 outcome<void> ceph_admin::finish_upgrade() { return ask_monitors("osd require-osd-release"); }
-outcome<names> ceph_admin::pools() { return names{}; }
+outcome<std::vector<osd_pool_facts>> ceph_admin::pools() {
+  return std::vector<osd_pool_facts>{{"lxd_remote", 0, sim::replicas, sim::min_size}};
+}
 outcome<names> ceph_admin::rbd_images(const std::string&) { return names{}; }
 outcome<ceph_health> ceph_admin::health() {
-  return ask_monitors("").map([] { return ceph_health{"HEALTH_OK", {}}; });
+  return ask_monitors("").map([] {
+    return sim::is_full ? ceph_health{"HEALTH_ERR", {{"OSD_FULL", "1 full osd(s)", true}}}
+                        : ceph_health{"HEALTH_OK", {}};
+  });
 }
 
 outcome<std::string> ceph_admin::keyring_of(const std::string& user, const names&) {

@@ -16,6 +16,8 @@ std::string unfinished_cloud_work(const host& member);
 
 /// Their paths.
 std::vector<std::string> disks_of(const host& on);
+/// Returns the path of a further, blank one.
+std::string insert_disk(const host& on);
 bool has_osd(const std::string& disk);
 /// Writes the label of a new OSD.
 void format_disk(const std::string& disk, const std::string& osd_uuid);
@@ -23,5 +25,11 @@ void format_disk(const std::string& disk, const std::string& osd_uuid);
 void allow_erasure(const host& on, const std::string& disk, bool by_force);
 /// Ceph loses what that OSD has stored. `by_force` is empty if nobody has asked for that.
 void lose_copy(const std::string& osd_uuid, std::optional<bool> by_force);
+
+/// Until it gets a new OSD.
+void fill_ceph();
+/// The next new monitor has a quorum alone.
+void inject_monitor_map();
+bool has_data();
 
 } // namespace troupe::sim

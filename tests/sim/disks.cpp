@@ -1,9 +1,11 @@
+#include "actors/cloud/cloud_job.hpp"
 #include "backends/cloud/components.hpp"
 #include "backends/cloud/host_disks.hpp"
 #include "backends/storage/run_program.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "tests/sim/ceph.hpp"
+#include "tests/sim/daemon.hpp"
 #include "tests/sim/guests.hpp"
 
 #include <filesystem>
@@ -16,6 +18,7 @@ namespace sim {
 namespace {
 
 std::map<std::string, bool> erasable_disks; // true: by force
+std::map<uint32_t, int> inserted_disks;     // by host
 
 std::string label_of(const std::string& disk) { return read_whole_file(disk).value_or(""); }
 
@@ -25,12 +28,37 @@ std::string option_in(const std::vector<std::string>& command, const std::string
   return {};
 }
 
+/// False: it is another program.
+bool run_repair_program(const std::vector<std::string>& command) {
+  if (command[0] == "systemctl")
+    start_fiber(nullptr, [&on = current_host()] {
+      on.cut_power();
+      wait_for(random_time(30s));
+      start_daemon(on);
+    });
+  else if (command[0] == "cp")
+    std::filesystem::copy(command.at(2), command.at(3));
+  else if (command[0] == "setpriv") // ceph-kvstore-tool
+    std::ofstream{command.back()} << std::string{"\1\0\0\0\0\0\0\0", 8};
+  else if (!option_in(command, "--inject-monmap").empty())
+    inject_monitor_map();
+  else
+    return !option_in(command, "--extract-monmap").empty();
+  return true;
+}
+
 } // namespace
 
 std::vector<std::string> disks_of(const host& on) {
   std::vector<std::string> out;
-  for (const auto* name : {"-sda", "-sdb", "-sdc"}) std::ofstream{out.emplace_back(on.directory + name), std::ios::app};
+  for (int number = 0; number < 3 + inserted_disks[on.id]; ++number)
+    std::ofstream{out.emplace_back(on.directory + "-sd" + static_cast<char>('a' + number)), std::ios::app};
   return out;
+}
+
+std::string insert_disk(const host& on) {
+  ++inserted_disks[on.id];
+  return disks_of(on).back();
 }
 
 bool has_osd(const std::string& disk) { return !label_of(disk).empty(); }
@@ -83,17 +111,24 @@ outcome<void> cloud::erase_pool_disk(const assigned_disk&, const std::string&) {
   return fail(fault::precondition, "No pool has a disk");
 }
 
+// ---- actors/cloud/test_instances.cpp: guests run no commands.
+
+outcome<void> cloud::run_test_instances(const cloud_job&, const std::vector<member_id>&) { return {}; }
+outcome<void> cloud::delete_test_instances(const cloud_job&) { return {}; }
+bool cloud::is_test_instance(schema::InstanceSpec::Reader) { return false; }
+
 // ---- backends/cloud/components.cpp
 
-std::vector<cloud::component> cloud::list_components(bool) { return {}; }
+std::vector<cloud::component> cloud::list_components(bool) { return {{"ceph"}, {"cephfs"}, {"busybox"}}; }
 config_map cloud::installed_versions(const cloud_spec&) { return {}; }
 bool cloud::has_kernel_datapath() { return false; }
 std::vector<cloud::names> cloud::upgrade_commands() { return {}; }
 
-// ---- backends/storage/run_program.cpp: the only programs are those that create Ceph's daemons.
+// ---- backends/storage/run_program.cpp: the only programs are those that create and repair Ceph's daemons.
 
 outcome<std::string> run_program(std::vector<std::string> arguments, const program_options&) {
-  if (arguments[0] == "monmaptool") std::ofstream{arguments.at(4)};
+  if (sim::run_repair_program(arguments)) return std::string{};
+  if (arguments[0] == "monmaptool" && arguments[1] == "--create") std::ofstream{arguments.at(4)};
   if (arguments[0] == "monmaptool" || !sim::option_in(arguments, "--monmap").empty()) return std::string{};
   auto uuid = sim::option_in(arguments, "--osd-uuid"), data = sim::option_in(arguments, "--osd-data");
   if (uuid.empty()) return fail(fault::unsupported, arguments[0] + " is not installed");

@@ -20,11 +20,17 @@ void create_random_instance(const std::string& name, const host& on) {
 void fill_cluster() {
   auto& first = *hosts().front();
   must_call(first, {"PATCH", "/1.0", {{"config", {{"cluster.overcommit.memory", one_in(4) ? "" : "1"}}}}});
+  for (const auto* each : hosts())
+    must_call(first, {"PATCH",
+                      "/1.0/cluster/members/" + each->name,
+                      {{"failure_domain", any_of<std::string>({"a", "b", "default"})}}});
   for (const auto* policy : {"spread", "compact"})
     must_call(first, {"POST",
                       "/1.0/placement-groups",
                       {{"name", policy},
-                       {"config", config_map{{"policy", policy}, {"rigor", one_in(3) ? "permissive" : "strict"}}}}});
+                       {"config", config_map{{"policy", policy},
+                                             {"scope", one_in(2) ? "host" : "failure-domain"},
+                                             {"rigor", one_in(3) ? "permissive" : "strict"}}}}});
   for (size_t i = 0; i < 3 * hosts().size(); ++i)
     create_random_instance('c' + std::to_string(i), *hosts()[i % hosts().size()]);
   wait_for(3s); // for the members' reports

@@ -2,6 +2,7 @@
 #include "runtime/limits.hpp"
 #include "runtime/log.hpp"
 #include "tests/sim/backup_year.hpp"
+#include "tests/sim/damage_round.hpp"
 #include "tests/sim/document_rounds.hpp"
 #include "tests/sim/faults.hpp"
 #include "tests/sim/invariants.hpp"
@@ -19,7 +20,8 @@
 #include <sys/random.h>
 #include <sys/stat.h>
 
-// simulation SEED [--documents | --backups | --losses] [--trace]: runs one seed. See docs/internals/simulation.md.
+// simulation SEED [--documents | --backups | --losses | --damage] [--trace]: runs one seed. See
+// docs/internals/simulation.md.
 
 using namespace troupe;
 using namespace troupe::sim;
@@ -102,8 +104,9 @@ int main(int argc, char** argv) {
   auto seed = parse_number<uint64_t>(argc > 1 ? argv[1] : "");
   std::set<std::string_view> options{argv + std::min(argc, 2), argv + argc};
   bool traces = options.erase("--trace") > 0, has_documents = options.erase("--documents") > 0,
-       has_backups = options.erase("--backups") > 0, has_loss = options.erase("--losses") > 0;
-  require(seed && options.empty(), "Usage: simulation SEED [--documents | --backups | --losses] [--trace]");
+       has_backups = options.erase("--backups") > 0, has_loss = options.erase("--losses") > 0,
+       has_damage = options.erase("--damage") > 0;
+  require(seed && options.empty(), "Usage: simulation SEED [--documents | --backups | --losses | --damage] [--trace]");
   isolate();
   log().sinks() = {std::make_shared<log_to_trace>()};
   log().set_level(spdlog::level::info);
@@ -113,6 +116,7 @@ int main(int argc, char** argv) {
     if (has_documents) return print_success(run_document_rounds(*seed % 10 == 9));
     if (has_backups) return print_success(run_backup_year(*seed == 0 ? 50 : 365));
     if (has_loss) return print_success(run_loss_round());
+    if (has_damage) return print_success(run_damage_round(*seed));
     *seed == 0 ? follow_script() : simulate(*seed);
   });
   _exit(0);

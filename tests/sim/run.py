@@ -54,6 +54,7 @@ def main() -> int:
     parser.add_argument("--documents", dest="scenario", action="store_const", const=["--documents"], default=[], help="compare plans with their runs")
     parser.add_argument("--backups", dest="scenario", action="store_const", const=["--backups"], help="a year of backup jobs")
     parser.add_argument("--losses", dest="scenario", action="store_const", const=["--losses"], help="compare forecasts of failures with the failovers")
+    parser.add_argument("--damage", dest="scenario", action="store_const", const=["--damage"], help="run the commands of a cloud while it is damaged")
     parser.add_argument("seeds", type=seeds_in, nargs="?", default=range(201))
     options = parser.parse_args()
     failed = []

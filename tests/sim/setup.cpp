@@ -10,8 +10,6 @@ namespace {
 
 const std::string shared_directory = root_directory + "/shared";
 
-std::string address_of_host(const host& one) { return "127.0.0." + std::to_string(one.id) + ":8443"; }
-
 json cluster_put(const host& one) {
   return {{"enabled", true}, {"server_name", one.name}, {"server_address", address_of_host(one)}};
 }

@@ -23,4 +23,6 @@ void form_cluster();
 outcome<rest_call> join_request(host& member, const host& newcomer);
 json empty_instance(const std::string& name, const std::string& pool);
 
+inline std::string address_of_host(const host& one) { return "127.0.0." + std::to_string(one.id) + ":8443"; }
+
 } // namespace troupe::sim

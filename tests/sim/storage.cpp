@@ -1,5 +1,7 @@
+#include "backends/storage/ceph/ceph_driver.hpp"
 #include "backends/storage/ceph/cephfs_mounter.hpp"
 #include "backends/storage/ceph/rbd_mapper.hpp"
+#include "backends/storage/cephfs/cephfs_driver.hpp"
 #include "backends/storage/dir/dir_driver.hpp"
 #include "backends/storage/storage_drivers.hpp"
 #include "backends/storage/volume_labels.hpp"
@@ -10,7 +12,7 @@ namespace troupe {
 namespace {
 
 /// The real dir driver, whose changes take simulated time and can fail. The daemon can crash before and after each.
-class unreliable_dir_driver final : public storage_driver, shared_volumes {
+class unreliable_dir_driver : public storage_driver, shared_volumes {
 public:
   unreliable_dir_driver(pool_place place, config_map config) : real_{std::move(place), std::move(config)} {}
 
@@ -72,13 +74,23 @@ private:
   dir_driver real_;
 };
 
+/// For the pools that a cloud creates, which get no volumes.
+template <const storage_traits& Of>
+struct named_dir_driver final : unreliable_dir_driver {
+  using unreliable_dir_driver::unreliable_dir_driver;
+  storage_traits traits() const noexcept override { return {.name = Of.name}; }
+  outcome<config_map> complete(config_map) override { return unreliable_dir_driver::complete({}); }
+};
+
 } // namespace
 
 // In place of backends/storage/storage_drivers_here.cpp.
 
 std::span<const storage_driver_row> storage_drivers() {
   static constexpr storage_driver_row rows[] = {
-      {dir_traits, dir_keys, make_driver_of<unreliable_dir_driver>, dir_version}};
+      {dir_traits, dir_keys, make_driver_of<unreliable_dir_driver>, dir_version},
+      {{.name = "ceph"}, ceph_keys, make_driver_of<named_dir_driver<ceph_traits>>, dir_version},
+      {{.name = "cephfs"}, cephfs_keys, make_driver_of<named_dir_driver<cephfs_traits>>, dir_version}};
   return rows;
 }
 

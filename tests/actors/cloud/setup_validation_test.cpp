@@ -169,13 +169,14 @@ TEST_CASE("no plan takes a disk with data unless it is named for wiping") {
 TEST_CASE("every problem of a server names the server and the cause") {
   site it;
   it.servers[0].asked.ceph_disks = {{"/dev/sda"}, {"/dev/nvme1n1"}, {"/dev/sdb", false, true}, {"/dev/disk/by-id/sdb"}};
+  it.servers[0].has.components.push_back({"encryption", "", "no cryptsetup"});
   it.servers[1].has.components[0].version = "18.2.7";
   it.servers[1].has.version = "0.9";
   it.servers[2].has.components[2].problem = "the package ovn-host is not installed";
   it.servers[2].asked.underlay = "10.9.9.9";
   CHECK(it.plan() == "m1: The disk /dev/sda is mounted at /\n"
                      "m1: The disk /dev/nvme1n1 holds data (ext4); name it for wiping, or choose another\n"
-                     "m1: The disk /dev/sdb cannot be encrypted: that is not supported\n"
+                     "m1: The disk /dev/sdb cannot be encrypted: no cryptsetup\n"
                      "m1: The disk /dev/disk/by-id/sdb is named twice\n"
                      "m2: It has Troupe 0.9, and m1 has 1.0\n"
                      "m2: It has Ceph 18.2.7, and m1 has 16.2.15\n"
@@ -199,6 +200,26 @@ TEST_CASE("an uplink never takes the address of a host") {
   it.setup.network = {"ovn", "", "10.0.1.254/24", "10.0.1.200-10.0.2.9"};
   CHECK(it.plan() == "The IPv4 range 10.0.1.200-10.0.2.9 is outside of 10.0.1.254/24\nThe IPv4 range "
                      "10.0.1.200-10.0.2.9 contains the gateway");
+}
+
+TEST_CASE("servers without an uplink get a free interface if it has a gateway") {
+  site it;
+  it.uplink("");
+  it.servers[2].has.interfaces[1].addresses = {"10.0.2.3/24"};
+  choose_uplinks(it.setup.network, it.servers, it.found);
+  CHECK(it.plan() == "m3: It needs an interface for the network");
+  CHECK(it.planned[0].uplink == "eth1");
+}
+
+TEST_CASE("the disks of a filter get its class and encryption") {
+  site it;
+  for (auto& one : it.servers) one.has.components.push_back({"encryption"});
+  it.setup.ceph_filters = {{.find = "type == nvme", .encrypt = true, .device_class = "fast"}};
+  REQUIRE(it.plan().empty());
+  CHECK(it.planned[1].disks.at(0).encrypt);
+  CHECK(it.planned[1].disks.at(0).device_class == "fast");
+  it.setup.local_filters = {{.find = "type == sata", .encrypt = true}};
+  CHECK(it.plan().starts_with("m1: The disk /dev/sdb cannot be encrypted: only disks for Ceph can"));
 }
 
 TEST_CASE("a direct network uses a bridge that all hosts have, and else macvlan") {
