@@ -5,13 +5,21 @@
 #include "cli/base/interrupt.hpp"
 #include "cli/list/text.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/config_key.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 #include <iostream>
 
 namespace troupe {
 
 outcome<nlohmann::json> show_cloud_plan(const server& daemon, const nlohmann::json& request) {
+  auto disks = request.value("disks", nlohmann::json::array());
+  if (request.value("keep_disks", false) ||
+      std::any_of(disks.begin(), disks.end(), [](auto& one) { return !text_of(one, "device_class").empty(); }))
+    if (auto has = TRY(daemon.get("/1.0"))["api_extensions"];
+        std::count(has.begin(), has.end(), "troupe_cloud_repair") == 0)
+      return fail(fault::unsupported, "The server would ignore --keep-disks and --class; upgrade it first");
   auto plan = TRY(daemon.change("POST", "/1.0/cloud/plan", request));
   if (auto& problems = plan["problems"]; !problems.empty()) {
     for (auto& problem : problems) std::cerr << "Problem: " << printable(problem.get<std::string>()) << '\n';
@@ -33,8 +41,12 @@ outcome<void> change_cloud(const remote& on, const invocation& call, const nlohm
   interrupt stop;
   auto job = TRY(
       task::begin({on.at, "default", on.name}, stop, "Cloud", "POST", "/1.0/cloud", request, text_of(plan, "digest")));
-  TRY(request["action"] == "upgrade" ? job.finish_across_restarts() : job.finish());
+  TRY(has_word("upgrade reboot", text_of(request, "action")) ? job.finish_across_restarts() : job.finish());
   std::cout << printable(done) << std::endl;
+  if (!has_word("start exit-maintenance reboot recover", text_of(request, "action"))) return {};
+  for (auto cloud = TRY(on.at.get("/1.0/cloud"));
+       const auto& problem : cloud["problems"]) // these go on without a broken service
+    std::cout << "Note: " << printable(problem.get<std::string>()) << '\n';
   return {};
 }
 

@@ -24,19 +24,21 @@ struct preseed_key {
 };
 
 using enum preseed_form;
-constexpr preseed_key disk_keys[] = {{"path"}, {"wipe", flag}, {"encrypt", flag}};
-constexpr preseed_key filter_keys[] = {
-    {"find"}, {"find_min", number}, {"find_max", number}, {"wipe", flag}, {"encrypt", flag}};
+constexpr preseed_key disk_keys[] = {{"path"}, {"wipe", flag}, {"encrypt", flag}, {"device_class"}};
+constexpr preseed_key filter_keys[] = {{"find"},       {"find_min", number}, {"find_max", number},
+                                       {"wipe", flag}, {"encrypt", flag},    {"device_class"}};
 constexpr preseed_key system_storage_keys[] = {{"local", object, disk_keys}, {"ceph", list, disk_keys}};
 constexpr preseed_key system_keys[] = {{"name"},      {"address"},         {"ovn_uplink_interface"},
                                        {"interface"}, {"ovn_underlay_ip"}, {"storage", object, system_storage_keys}};
 constexpr preseed_key ceph_keys[] = {{"cephfs", flag}, {"internal_network"}, {"public_network"}};
 constexpr preseed_key ovn_keys[] = {{"ipv4_gateway"}, {"ipv4_range"}, {"ipv6_gateway"}, {"dns_servers"}};
 constexpr preseed_key network_keys[] = {{"type"}, {"vlan"}};
-constexpr preseed_key storage_keys[] = {{"local", list, filter_keys}, {"ceph", list, filter_keys}};
+constexpr preseed_key storage_keys[] = {{"local", list, filter_keys}, {"ceph", list, filter_keys}, {"cephfs", flag}};
 constexpr preseed_key top_keys[] = {{"initiator"},
                                     {"initiator_address"},
                                     {"lookup_subnet"},
+                                    {"lookup_interface"},
+                                    {"reuse_existing_clusters", flag},
                                     {"lookup_timeout", number},
                                     {"session_timeout", number},
                                     {"session_passphrase"},
@@ -105,14 +107,15 @@ outcome<void> check_preseed(const cloud_preseed& read) {
       return wrong("has an initiator_address, so the system " + name + " needs an address");
     bool is_initiator = name == read.initiator ||
                         (!read.initiator_address.empty() && text_of(server, "address") == read.initiator_address);
-    if (!is_initiator && read.passphrase.empty()) return wrong("needs a session_passphrase");
+    if (!is_initiator && read.passphrase.empty())
+      return wrong("needs a session_passphrase, or TROUPE_PASSPHRASE in the environment");
   }
   return {};
 }
 
 } // namespace
 
-outcome<cloud_preseed> parse_cloud_preseed(const std::string& yaml) {
+outcome<cloud_preseed> parse_cloud_preseed(const std::string& yaml, const std::string& default_passphrase) {
   auto all = TRY(read_preseed_object(TRY(preseed_reader.document(yaml)), {"the preseed", object, top_keys}));
   auto servers = json::array();
   for (auto& system : all.value("systems", json::array())) servers.push_back(server_of_system(system));
@@ -127,6 +130,11 @@ outcome<cloud_preseed> parse_cloud_preseed(const std::string& yaml) {
                {"ceph_filters", all.value("/storage/ceph"_json_pointer, json::array())},
                {"ceph", all.value("ceph", json::object())},
                {"network", network}};
+  // MicroCloud 1 has neither an initiator nor a passphrase.
+  if (!out.lookup_subnet.empty() && (out.initiator + out.initiator_address).empty() && !servers.empty())
+    out.initiator = text_of(servers[0], "name");
+  if (out.passphrase.empty()) out.passphrase = default_passphrase;
+  if (all.value("/storage/cephfs"_json_pointer, false)) out.setup["ceph"]["cephfs"] = true;
   TRY(check_preseed(out));
   return out;
 }

@@ -15,6 +15,6 @@ struct cloud_preseed {
   nlohmann::json setup = {}; // a CloudSetup
 };
 
-outcome<cloud_preseed> parse_cloud_preseed(const std::string& yaml);
+outcome<cloud_preseed> parse_cloud_preseed(const std::string& yaml, const std::string& default_passphrase = {});
 
 } // namespace troupe

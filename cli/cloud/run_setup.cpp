@@ -94,6 +94,7 @@ outcome<void> run_planned(const setup_run& run, const server_gathering& servers,
 outcome<void> replace_member(const setup_run& run, const server_gathering& servers, const json& request, bool asks) {
   json removal{{"action", "remove"}, {"member", run.replaced}, {"force", true}}, trial = request;
   trial["replaces"] = run.replaced;
+  trial["keep_disks"] = removal["keep_disks"] = run.call.flag("--keep-disks");
   auto plan = TRY(show_cloud_plan(run.daemon, removal));
   TRY(show_cloud_plan(run.daemon, trial));
   if (run.call.flag("--dry-run")) return {};
@@ -143,7 +144,8 @@ outcome<void> wait_for_initiator(const setup_run& run, const wait_options& optio
 }
 
 outcome<void> set_up_by_preseed(setup_run run) {
-  auto preseed = TRY(parse_cloud_preseed({std::istreambuf_iterator<char>{std::cin}, {}}));
+  const char* given = std::getenv("TROUPE_PASSPHRASE");
+  auto preseed = TRY(parse_cloud_preseed({std::istreambuf_iterator<char>{std::cin}, {}}, given ? given : ""));
   auto& systems = preseed.setup["servers"];
   if (!run.is_member)
     run.own_name = run.is_init() && run.call.flag("--name") ? run.call.text("--name") : usual_member_name();
@@ -175,6 +177,8 @@ outcome<cloud_shape> shape_of(const setup_run& run) {
   cloud_shape out{false, !text_of(run.cloud, "ceph_health").empty()};
   for (auto& pool : TRY(run.daemon.get("/1.0/storage-pools?recursion=1")))
     out.has_local_disks |= text_of(pool, "name") == "local" && has_word("zfs btrfs", text_of(pool, "driver"));
+  for (const auto* key : {"ipv4_gateway", "ipv6_gateway"})
+    out.has_interfaces |= !run.cloud.value("/setup/network"_json_pointer / key, "").empty();
   for (auto& server : run.cloud.value("/setup/servers"_json_pointer, json::array()))
     out.has_interfaces |= !text_of(server, "uplink").empty();
   return out;
@@ -202,7 +206,7 @@ outcome<void> set_up_by_questions(setup_run run) {
   }
   if (run.is_init() && state == "ready")
     return fail(fault::already_exists, "There is a cloud already; `troupe cloud add` extends it");
-  if (!run.is_init() && state != "ready")
+  if (!run.is_init() && !has_word("ready stopped", state))
     return fail(fault::wrong_state, "There is no cloud that is ready; see `troupe cloud status`");
   TRY(find_replaced(run));
   auto passphrase = TRY(make_passphrase());

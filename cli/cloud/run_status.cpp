@@ -28,6 +28,20 @@ std::string disks_cell(const json& member) {
   return joined(lines, "\n");
 }
 
+std::string usage_cell(const json& member) {
+  std::vector<std::string> lines;
+  for (const auto& disk : member.value("disks", json::array())) {
+    auto& line =
+        lines.emplace_back("osd." + std::to_string(disk.value("osd", -1)) + ' ' + text_of(disk, "device_class"));
+    if (auto size = disk.value("size", uint64_t{0}); size > 0)
+      line += ", " + human_size(disk.value("used", uint64_t{0})) + " of " + human_size(size);
+    if (disk.value("encrypted", false)) line += ", encrypted";
+    if (auto smart = text_of(disk, "smart"); !smart.empty()) line += ", SMART " + smart;
+    if (int wear = disk.value("wear", -1); wear >= 0) line += ", " + std::to_string(wear) + "% worn";
+  }
+  return joined(lines, "\n");
+}
+
 std::string versions_cell(const json& member) {
   std::vector<std::string> lines;
   auto versions = member.value("versions", json::object());
@@ -42,6 +56,7 @@ constexpr column cloud_columns[] = {
     {'S', "SERVICES", [](const json& one) { return listed(one, "services", " "); }},
     {'d', "DISKS", disks_cell},
     {'v', "VERSIONS", versions_cell, false},
+    {'u', "USAGE", usage_cell, false},
 };
 
 void print_cloud_summary(const json& cloud) {
@@ -52,6 +67,11 @@ void print_cloud_summary(const json& cloud) {
   if (auto health = text_of(cloud, "ceph_health"); !health.empty())
     std::cout << "Ceph:      " << printable(health) << ", " << human_size(cloud.value("ceph_used", uint64_t{0}))
               << " of " << human_size(cloud.value("ceph_bytes", uint64_t{0})) << " used\n";
+  if (auto recovery = cloud.value("recovery", json::object());
+      recovery.is_object() && recovery.value("pending", uint64_t{0}) > 0)
+    std::cout << "Recovery:  " << recovery["pending"] << " of " << recovery["copies"]
+              << " copies are missing or misplaced, " << human_size(recovery.value("bytes_per_second", uint64_t{0}))
+              << "/s\n";
   for (auto& problem : cloud.value("problems", json::array()))
     std::cout << "Problem:   " << printable(problem.get<std::string>()) << '\n';
 }

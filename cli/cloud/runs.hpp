@@ -20,6 +20,11 @@ outcome<void> run_cloud_maintenance_exit(const invocation& call);
 outcome<void> run_cloud_upgrade(const invocation& call);
 outcome<void> run_cloud_shutdown(const invocation& call);
 outcome<void> run_cloud_start(const invocation& call);
+outcome<void> run_cloud_disk_replace(const invocation& call);
+outcome<void> run_cloud_reboot(const invocation& call);
+outcome<void> run_cloud_recover(const invocation& call);
+outcome<void> run_cloud_service_add(const invocation& call);
+outcome<void> run_cloud_pool(const invocation& call);
 // run_status.cpp
 outcome<void> run_cloud_status(const invocation& call);
 

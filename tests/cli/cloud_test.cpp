@@ -59,10 +59,21 @@ storage:
     "network": {"ipv4_gateway": "192.0.2.1/24", "ipv4_range": "192.0.2.100-192.0.2.199", "dns_servers": "192.0.2.53,192.0.2.54"}})"_json);
 }
 
+TEST_CASE("a preseed of MicroCloud 1 is run by its first system") {
+  auto read = parse_cloud_preseed("lookup_subnet: 10.0.0.1/24\nlookup_interface: eth0\nreuse_existing_clusters: true\n"
+                                  "systems: [{name: a}, {name: b}]\nstorage: {cephfs: true}",
+                                  "secret");
+  REQUIRE(read);
+  CHECK(read->initiator == "a");
+  CHECK(read->passphrase == "secret");
+  CHECK(read->setup["ceph"]["cephfs"] == true);
+}
+
 TEST_CASE("a wrong preseed of a cloud names the cause") {
   CHECK(preseed_error("") == "The preseed has no systems");
   CHECK(preseed_error("systems: [{name: m1}]") == "The preseed needs either initiator or initiator_address");
-  CHECK(preseed_error("initiator: m1\nsystems: [{name: m1}, {name: m2}]") == "The preseed needs a session_passphrase");
+  CHECK(preseed_error("initiator: m1\nsystems: [{name: m1}, {name: m2}]") ==
+        "The preseed needs a session_passphrase, or TROUPE_PASSPHRASE in the environment");
   CHECK(preseed_error("initiator_address: 10.0.0.1\nsystems: [{name: m1}]") ==
         "The preseed has an initiator_address, so the system m1 needs an address");
   CHECK(preseed_error(preseed_head + "systems:\n- {name: m1, uplink: eth1}") ==
