@@ -15,7 +15,7 @@ class Page(CloudTest):
         before = [cloud.footprint(one) for one in cloud]
         run("mkfs.ext4", "-q", cloud[1].disk)
         with unittest.mock.patch.dict(cloud[0].env, PATIENCE=str(1000 * CLOUD_SECONDS)):
-            play("cloud.mjs", cloud[0], disks={one.member: one.disk for one in cloud}, ovn=OVN)
+            play("cloud.mjs", cloud[0], disks={one.member: one.disk for one in cloud}, spare=cloud.add_disk(cloud[1]), ovn=OVN)
         self.assertEqual([cloud.footprint(one) for one in cloud], before)
 
 

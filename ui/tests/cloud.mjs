@@ -15,10 +15,11 @@ async function chooseDisk(page, member) {
 
 scene("a cloud is created, maintained and deleted", async () => {
   const page = await visit("cloud");
+  const member = row(page.getByRole("table", { name: "Members", exact: true }), "m2");
   await button(page, "Set up a cloud").click();
-  for (const member of ["m1", "m2"]) {
-    await chooseDisk(page, member);
-    await field(page, `Interface of ${member}`).selectOption("ext");
+  for (const name of ["m1", "m2"]) {
+    await chooseDisk(page, name);
+    await field(page, `Interface of ${name}`).selectOption("ext");
   }
   await field(page, "Create a CephFS for shared volumes").uncheck();
   await field(page, "IPv4 gateway").fill(stage.ovn.ipv4_gateway);
@@ -31,16 +32,24 @@ scene("a cloud is created, maintained and deleted", async () => {
   await button(dialog(page), "Create").click();
   await shows(dialog(page), /^\[\d+\/\d+\] /);
   await dialog(page).waitFor({ state: "detached" });
-  await shows(row(page, "m2"), "Online");
+  await shows(member, "Online");
   assert.equal((await get("/1.0/profiles/default")).devices.root.pool, "remote");
   await isAccessible(page, "the cloud");
 
+  const { osd } = (await get("/1.0/cloud")).members[1].disks[0];
+  await shows(row(page, `osd.${osd}`), /of 8(\.0+)? GiB/);
+  await choose(page, `Actions for osd.${osd}`, "Replace");
+  stage.disks.m2 = stage.spare;
+  await chooseDisk(page, "m2");
+  await apply(page, "Replace");
+  await shows(row(page, `m2:${stage.spare}`), /active/i);
+
   await choose(page, "Actions for m2", "Start maintenance");
   await apply(page, "Start maintenance");
-  await shows(row(page, "m2"), "Maintenance");
+  await shows(member, "Maintenance");
   await choose(page, "Actions for m2", "End maintenance");
   await apply(page, "End maintenance");
-  await shows(row(page, "m2"), "Online");
+  await shows(member, "Online");
 
   await button(page, "Delete the cloud").click();
   await shows(dialog(page), `m2: ${stage.disks.m2} is ERASED`);

@@ -19,6 +19,7 @@ export interface Inventory {
 export interface DiskChoice {
   path: string;
   wipe?: boolean;
+  encrypt?: boolean;
 }
 
 export interface ServerSetup {
@@ -52,6 +53,21 @@ export interface CloudRequest {
   disks?: DiskChoice[];
   force?: boolean;
   skip_install?: boolean;
+  keep_disks?: boolean;
+}
+
+export interface CloudDisk {
+  path: string;
+  osd: number;
+  state: string;
+  serial: string;
+  problem: string;
+  device_class: string;
+  encrypted: boolean;
+  size: number;
+  used: number;
+  smart: string;
+  wear: number;
 }
 
 export interface CloudMember {
@@ -59,7 +75,8 @@ export interface CloudMember {
   address: string;
   status: string;
   services: string[];
-  disks: { path: string; osd: number; state: string }[];
+  service_problems: Record<string, string>;
+  disks: CloudDisk[];
 }
 
 export interface Cloud {
@@ -69,6 +86,7 @@ export interface Cloud {
   ceph_health: string;
   ceph_bytes: number;
   ceph_used: number;
+  recovery?: { copies: number; pending: number; bytes_per_second: number };
   members: CloudMember[];
   problems: string[];
 }

@@ -22,6 +22,7 @@ const tones: Record<string, string[]> = {
     "ready",
     "HEALTH_OK",
     "protected",
+    "passed",
   ],
   busy: [
     "Starting",
@@ -141,10 +142,23 @@ export function Facts({ of }: { of: Record<string, ComponentChildren> }) {
   );
 }
 
-export function Meter({ label, used, total, text }: { label: string; used: number; total: number; text: string }) {
+interface MeterProps {
+  label: string;
+  used: number;
+  total: number;
+  text: string;
+  fullIsGood?: boolean;
+}
+
+export function Meter({ label, used, total, text, fullIsGood }: MeterProps) {
   return (
     <span class="meter">
-      <progress aria-label={label} value={used} max={total || 1} class={used / total > 0.9 ? "full" : undefined}>
+      <progress
+        aria-label={label}
+        value={used}
+        max={total || 1}
+        class={used / total > 0.9 && !fullIsGood ? "full" : undefined}
+      >
         {percent(used / total)}
       </progress>
       {text}

@@ -109,7 +109,9 @@ export function SetupForm({ members }: { members: string[] }) {
 /** For members of the cluster that are not in the cloud. */
 export function AddForm({ cloud, members }: { cloud: Cloud; members: string[] }) {
   const servers = useSignal<ServerSetup[]>(members.map((name) => ({ name })));
-  const wanted = { ceph: cloud.ceph_health !== "", uplink: cloud.setup.servers.some(({ uplink }) => uplink) };
+  const { network, servers: first } = cloud.setup;
+  const uplink = Boolean(network?.ipv4_gateway || network?.ipv6_gateway) || first.some((each) => each.uplink);
+  const wanted = { ceph: cloud.ceph_health !== "", uplink };
   const change = cloudChange(`Add ${members.join(", ")}`, { action: "add", setup: { servers: servers.value } });
   return (
     <ReviewDialog title="Add members to the cloud" verb="Add" jobs={[[change]]}>
@@ -126,6 +128,23 @@ export function AddDisksForm({ member }: { member: string }) {
   const change = cloudChange(`Add disks of ${member}`, { action: "add-disks", member, disks });
   return (
     <ReviewDialog title="Add disks to Ceph" verb="Add" jobs={disks.length > 0 ? [[change]] : "Choose the disks."}>
+      <ServerFields of={server} wanted={{ ceph: true }} />
+    </ReviewDialog>
+  );
+}
+
+/** `old`: an OSD, or a path. */
+export function ReplaceDiskForm({ member, old }: { member: string; old: string }) {
+  const server = useSignal<ServerSetup>({ name: member });
+  const disks = [{ path: old }, ...(server.value.ceph_disks ?? [])];
+  const change = cloudChange(`Replace ${old} of ${member}`, { action: "replace-disk", member, disks });
+  return (
+    <ReviewDialog
+      title={change.title}
+      verb="Replace"
+      jobs={disks.length === 2 ? [[change]] : "Choose one new disk."}
+      danger
+    >
       <ServerFields of={server} wanted={{ ceph: true }} />
     </ReviewDialog>
   );
@@ -158,9 +177,19 @@ export function RemoveDisksForm({ member }: { member: CloudMember }) {
 }
 
 export function RemoveMemberForm({ member }: { member: string }) {
-  const force = useSignal(false);
-  const change = cloudChange(`Remove ${member}`, { action: "remove", member, force: force.value });
-  const option = <CheckField label="Force: the member is lost, or Ceph cannot move its data first" of={force} />;
+  const [force, keeps] = [useSignal(false), useSignal(false)];
+  const change = cloudChange(`Remove ${member}`, {
+    action: "remove",
+    member,
+    force: force.value,
+    keep_disks: force.value && keeps.value,
+  });
+  const option = (
+    <>
+      <CheckField label="Force: the member is lost, or Ceph cannot move its data first" of={force} />
+      {force.value && <CheckField label="Keep its OSDs: the host is being reinstalled" of={keeps} />}
+    </>
+  );
   return (
     <ReviewDialog title={`Remove ${member} from the cloud`} verb="Remove" jobs={[[change]]} option={option} danger />
   );

@@ -1,5 +1,7 @@
+import { useEffect } from "preact/hooks";
 import type { Cloud, CloudMember, CloudRequest } from "../../api/cloud";
 import { cloudChange } from "../../changes/cloud";
+import { now } from "../../live/clock";
 import { useMembers } from "../../live/lists";
 import { useOperation } from "../../live/operations";
 import { useOverview } from "../../live/overview";
@@ -13,6 +15,7 @@ import { openDialog } from "../../widgets/dialog";
 import { Page } from "../../widgets/page";
 import { type Column, Table } from "../../widgets/table";
 import { MemberUsage } from "../overview/members";
+import { CephDisks, Recovery } from "./disks";
 import { AddDisksForm, AddForm, RemoveDisksForm, RemoveMemberForm, SetupForm } from "./forms";
 
 const concernsCloud: Concerns = (event) =>
@@ -37,6 +40,9 @@ function cloudActions(cloud: Cloud, members: string[]): Offered[] {
     state === "stopped" && proposing("Start", { action: "start" }, { primary: true }),
     state === "ready" &&
       others.length > 0 && { label: "Add members", run: () => openDialog(<AddForm cloud={cloud} members={others} />) },
+    cloud.problems.some((problem) => problem.includes('"troupe cloud recover"')) &&
+      proposing("Recover", { action: "recover" }),
+    state === "ready" && cloud.members.length > 2 && proposing("Rolling reboot", { action: "reboot" }),
     state === "ready" && proposing("Upgrade", { action: "upgrade" }),
     state === "ready" && proposing("Shut down", { action: "shutdown" }, { danger: true }),
     state !== "none" && state !== "stopped" && proposing("Delete the cloud", { action: "undo" }, { danger: true }),
@@ -50,6 +56,7 @@ function memberActions(cloud: Cloud, one: CloudMember): Offered[] {
     one.status === "Maintenance"
       ? proposing("End maintenance", { action: "exit-maintenance", member })
       : proposing("Start maintenance", { action: "enter-maintenance", member }),
+    cloud.members.length > 2 && proposing("Reboot", { action: "reboot", member }),
     cloud.ceph_health !== "" && { label: "Add disks", run: () => openDialog(<AddDisksForm member={member} />) },
     one.disks.length > 0 && { label: "Remove disks", run: () => openDialog(<RemoveDisksForm member={one} />) },
     { label: "Remove", danger: true, run: () => openDialog(<RemoveMemberForm member={member} />) },
@@ -61,11 +68,7 @@ const memberColumns: Column<CloudMember>[] = [
   { title: "Status", value: ({ status }) => status, cell: ({ status }) => <Badge text={status} /> },
   { title: "Address", value: ({ address }) => address, look: "code", minor: true },
   { title: "Services", value: ({ services }) => services.join(", "), minor: true },
-  {
-    title: "Ceph disks",
-    value: ({ disks }) => disks.map(({ path, state }) => (state === "active" ? path : `${path} (${state})`)).join(", "),
-    minor: true,
-  },
+  { title: "Failing", value: ({ service_problems }) => Object.keys(service_problems).join(", "), minor: true },
 ];
 
 function Running({ id }: { id: string }) {
@@ -95,6 +98,7 @@ function CloudState({ cloud }: { cloud: Cloud }) {
           "Used by Ceph": total > 0 && (
             <Meter label="Used by Ceph" used={used} total={total} text={`${size(used)} of ${size(total)}`} />
           ),
+          Recovery: cloud.recovery && cloud.recovery.pending > 0 && <Recovery {...cloud.recovery} />,
         }}
       />
       <Table<CloudMember>
@@ -105,6 +109,7 @@ function CloudState({ cloud }: { cloud: Cloud }) {
         actions={(one) => memberActions(cloud, one)}
         empty={<Empty title="No server has joined yet" />}
       />
+      <CephDisks cloud={cloud} />
       <MemberUsage members={useOverview().data?.members ?? []} />
     </div>
   );
@@ -112,6 +117,11 @@ function CloudState({ cloud }: { cloud: Cloud }) {
 
 export function CloudPage() {
   const cloud = useLive<Cloud>("/1.0/cloud", concernsCloud);
+  // Ceph has no events for the progress of a recovery.
+  const tick = cloud.data?.recovery?.pending ? now.value : 0;
+  useEffect(() => {
+    if (tick) cloud.renew();
+  }, [cloud, tick]);
   const members = (useMembers().data ?? [])
     .filter(({ roles }) => !roles.includes("witness"))
     .map(({ server_name }) => server_name);

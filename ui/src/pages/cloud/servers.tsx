@@ -44,9 +44,11 @@ function Choices({ has, of, wanted }: { has: Inventory; of: Value<ServerSetup>; 
   const choice = (path: string): DiskChoice => chosen.find((disk) => disk.path === path) ?? { path };
   const wiping = ({ path, wipe = false }: DiskChoice) =>
     bound(wipe, (on) => {
-      const marked = (disk: DiskChoice) => (disk.path === path ? { path, wipe: on } : disk);
+      const marked = (disk: DiskChoice) => (disk.path === path ? { ...disk, wipe: on } : disk);
       set({ ceph_disks: ceph.map(marked), local_disk: server.local_disk && marked(server.local_disk) });
     });
+  const encrypt = ceph.some((disk) => disk.encrypt);
+  const encrypting = bound(encrypt, (on) => set({ ceph_disks: ceph.map((disk) => ({ ...disk, encrypt: on })) }));
   const interfaces = has.interfaces.filter(({ problem }) => !problem).map(interfaceOption);
   return (
     <>
@@ -64,10 +66,11 @@ function Choices({ has, of, wanted }: { has: Inventory; of: Value<ServerSetup>; 
           options={options}
           of={bound(
             ceph.map(({ path }) => path),
-            (paths) => set({ ceph_disks: paths.map(choice) }),
+            (paths) => set({ ceph_disks: paths.map((path) => ({ ...choice(path), encrypt })) }),
           )}
         />
       )}
+      {ceph.length > 0 && <CheckField label={`Encrypt the chosen disks of ${server.name}`} of={encrypting} />}
       {chosen
         .filter(({ path }) => usable.some((disk) => disk.path === path && disk.contents))
         .map((disk) => (
