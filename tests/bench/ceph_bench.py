@@ -1,23 +1,26 @@
 """Three members on one Ceph: the time until a lost member's containers run elsewhere, and moves and copies by the size of the volume.
 
 The floor of a failover is the lease. Where the kernel has RBD, a cluster of LXD runs on the same hosts and the same Ceph.
-BENCH_INSTANCES and BENCH_ROUNDS set the sizes; BENCH_PARTS is some of failover,sizes,beside_lxd."""
+BENCH_INSTANCES and BENCH_ROUNDS set the sizes; BENCH_PARTS is some of failover,sizes,live_migration,beside_lxd."""
 
 import contextlib
 import json
 import os
 import shutil
+import statistics
 import time
 
 from bench_client import Client, Timings, parallel, report, say
 from ceph_e2e import HAS_KERNEL_RBD, PROGRAM, Ceph
 from cluster_e2e import SUBNET, Cluster
+from kept_images import take_image
+from machine_e2e import await_agent
 from real_lxd import Lxd
 from troupe_e2e import eventually
 
 INSTANCES = int(os.environ.get("BENCH_INSTANCES", 50))
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", 5))
-PARTS = os.environ.get("BENCH_PARTS", "failover,sizes,beside_lxd").split(",")
+PARTS = os.environ.get("BENCH_PARTS", "failover,sizes,live_migration,beside_lxd").split(",")
 LEASE_SECONDS = 20  # as the manual recommends
 SIZES = {"1GiB": 100, "20GiB": 2000}  # with the MiB that are written
 PROFILES = ["default", "shared"]
@@ -158,6 +161,31 @@ def beside_lxd(cluster, ceph):
     return {**medians, "faster": {what: round(medians["lxd"][what] / ours, 1) for what, ours in medians["troupe"].items()}}
 
 
+def live_migration(cluster, ceph):
+    """Two VMs that differ in what they have written migrate in turns."""
+    first = cluster[0]
+    take_image(first, "busybox", "--vm")
+    seconds, figures = {}, {}
+    for mebibytes in (100, 2048):
+        vm = first.name(f"v{mebibytes}")
+        first.lxc("launch", "busybox-vm", vm, "--vm", "--target=m1", "-s", "shared", "-c", "limits.memory=256MiB", "-c", "migration.stateful=true", "-d", "root,size=4GiB")
+        await_agent(first, vm)
+        write = f"head -c 4194304 /dev/urandom >/run/data; for at in $(seq 256 {255 + mebibytes // 4}); do dd if=/run/data of=/dev/sda bs=4M seek=$at oflag=direct; done"
+        first.troupe("exec", vm, "--", "sh", "-ec", write, timeout=900)
+        seconds[vm] = []
+    for at in range(ROUNDS + 1):
+        for vm, taken in seconds.items():
+            began = time.monotonic()
+            first.must("POST", f"/1.0/instances/{vm}?target={cluster[(at + 1) % 2].member}", {"migration": True, "live": True})
+            taken.append(time.monotonic() - began)
+            await_agent(first, vm)
+    for vm, taken in seconds.items():
+        used = json.loads(ceph.tool("rbd", "du", "--format=json", f"shared/virtual-machine_{vm}.block"))["total_used_size"]
+        figures[f"{used >> 20}MiB"] = {"median_s": round(statistics.median(taken[1:]), 2)}
+        first.delete(vm)
+    return figures
+
+
 def main():
     if not shutil.which("ceph-osd"):
         return report({"skipped": "Debian's packages ceph-mon and ceph-osd are not installed"})
@@ -168,7 +196,7 @@ def main():
         cluster.switch.ip(f"address add {SUBNET}.250/24 dev whole")
         with contextlib.closing(Ceph(f"{SUBNET}.250", cluster.switch.enter, commit_seconds=1)) as ceph:
             cluster.add_ceph_pool(ceph, "shared")
-            for part in (failover, sizes, beside_lxd):
+            for part in (failover, sizes, live_migration, beside_lxd):
                 if part.__name__ in PARTS:
                     figures[part.__name__] = part(cluster, ceph)
                     say(figures)

@@ -3,6 +3,7 @@
 import datetime
 import os
 import signal
+import struct
 import time
 import unittest
 
@@ -39,6 +40,20 @@ class OnCeph(SharedPoolCases, ClusterTest):
     def identity(self, kind, name):
         eventually(lambda: f"{kind}_{name}" in self.ceph.images(OSD_POOL), "its name")
         return self.ceph.tool("rbd", "info", f"{OSD_POOL}/{kind}_{name}").split("id: ")[1].split()[0], self.ceph.blocklist()
+
+    def disk_identity(self, vm):
+        return self.identity("virtual-machine", f"{vm}.block")
+
+    def write_disk(self, vm, content):
+        diff = self.ceph.home / "diff"
+        diff.write_bytes(b"rbd diff v1\nw" + struct.pack("<QQ", 0, len(content)) + content + b"e")
+        self.ceph.tool("rbd", "import-diff", diff, f"{OSD_POOL}/virtual-machine_{vm}.block")
+
+    def read_disk(self, vm):
+        copy = self.ceph.home / "copy"
+        copy.unlink(missing_ok=True)
+        self.ceph.tool("rbd", "export", f"{OSD_POOL}/virtual-machine_{vm}.block", copy)
+        return copy.read_bytes()
 
     def await_empty(self):
         """Ceph has only the marker, and an image with a snapshot for each member that has unpacked one."""
@@ -90,6 +105,23 @@ class OnCeph(SharedPoolCases, ClusterTest):
             self.mend()
             eventually(lambda: self.cluster.runners(self.name) == {heir}, "the end of the old container")
             lost, heirs = heir, set(self.cluster) - {heir}
+
+    def test_only_a_member_that_alone_has_lost_ceph_fails_over(self):
+        self.write("kept")
+        self.second.must("PATCH", "/1.0", {"config": {"cluster.healing_threshold": "10"}})
+        init = self.first.get(f"/1.0/instances/{self.name}/state")["pid"]
+        renewals = set()
+        with self.ceph.frozen():
+            eventually(lambda: renewals.add(os.readlink(self.first.dir / "fence/until")) or len(renewals) > 50, "renewals beyond the grace period", 120)
+        self.mend()
+        self.assertEqual(self.first.get(f"/1.0/instances/{self.name}/state")["pid"], init)
+        self.first.host.ip(f"route add blackhole {SUBNET}.250")
+        try:
+            eventually(lambda: self.second.locations()[self.name] != self.first.member and self.second.status(self.name) == "Running", "the failover", 180)
+            self.assertEqual(self.read(), "kept")
+            self.assertIn("cannot reach the storage pool shared", str(self.second.get("/1.0/cluster/health")))
+        finally:
+            self.first.host.ip(f"route delete blackhole {SUBNET}.250")
 
     def test_containers_and_vms_fail_over_by_themselves(self):
         self.first.exec(self.name, "sh", "-c", "echo kept >/note; dd if=/dev/null of=/note conv=notrunc,fsync")

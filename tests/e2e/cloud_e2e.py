@@ -190,7 +190,15 @@ class Cloud(Cluster):
     def renew_boot_id(member):
         """A container may mount /proc only if the host has a mount of it in which nothing is covered."""
         (member.home / "boot_id").write_text(f"{uuid.uuid4()}\n")
-        member.host.run("sh", "-ec", "mkdir /run/proc; mount -t proc proc /run/proc; mount --bind $0 /proc/sys/kernel/random/boot_id", member.home / "boot_id")
+        member.host.run("sh", "-ec", "mkdir -p /run/proc; mount -t proc proc /run/proc; mount --bind $0 /proc/sys/kernel/random/boot_id", member.home / "boot_id")
+
+    @staticmethod
+    def replace_program(member, path, script):
+        """On that host only."""
+        file = member.home / os.path.basename(path)
+        file.write_text(f"#!/bin/sh\n{script}\n")
+        file.chmod(0o755)
+        member.host.run("mount", "--bind", file, path)
 
     @staticmethod
     def interfaces(member):

@@ -5,6 +5,9 @@ import signal
 from troupe_e2e import eventually
 
 VOLUMES = "/1.0/storage-pools/shared/volumes/custom"
+# A boot sector that writes itself to the next sector at each timer tick. Its disk address packet, at 32, has that sector's number at 40.
+#   xor ax,ax; mov ds,ax; next: inc word [7c28]; mov si,7c20; mov ax,4300; int 13; sti; hlt; jmp next
+SECTOR_WRITER = (bytes.fromhex("31c0 8ed8 ff06287c be207c b80043 cd13 fb f4 ebf0").ljust(32, b"\0") + bytes.fromhex("1000 0100 007c 0000")).ljust(510, b"\0") + b"\x55\xaa"
 
 
 class SharedPoolCases:
@@ -105,6 +108,83 @@ class SharedPoolCases:
         self.mend()
         self.second.turn("start", self.name)
         self.assertEqual(self.read(), "kept")
+
+    def test_a_volume_without_a_writer_is_read_on_all_members(self):
+        disk = self.volume("data", self.first)
+        read_only, other = disk | {"readonly": "true"}, self.launch("other", self.third)
+        self.assertEqual(self.attach(disk), (200, ""))
+        self.first.lxc("snapshot", self.name, "writes")
+        for text in ("one", "two"):
+            self.first.exec(self.name, "sh", "-c", f"echo {text} >/data/note")
+            self.assertIn("is on cluster member", self.attach(read_only, other)[1])
+            self.assertEqual([self.attach(read_only), self.attach(read_only, other)], 2 * [(200, "")])
+            self.assertIn("needs readonly=true", self.attach(disk)[1])
+            self.assertIn("needs readonly=true", self.first.outcome("PUT", f"/1.0/instances/{self.name}", {"restore": "writes"})[1])
+            self.third.turn("restart", other, force=True)
+            self.third.stop()
+            self.mend()
+            self.assertEqual((self.read("/data/note", other), self.volume_locations()), (text, {"data": self.first.member}))
+            self.third.lxc("config", "device", "remove", other, "data")
+            self.assertEqual(self.attach(disk), (200, ""))
+        self.assertEqual([self.attach(read_only), self.attach(read_only, other)], 2 * [(200, "")])
+        self.switch_off(self.first)
+        self.second.troupe("cluster", "failover", self.first.member, "--yes")
+        self.second.turn("start", self.name)
+        self.assertEqual([self.read("/data/note", name) for name in (self.name, other)], ["two", "two"])
+
+    def test_a_reader_becomes_the_writer_and_later_readers_see_that(self):
+        disk, other = self.volume("data", self.first), self.launch("other", self.third)
+        read_only = disk | {"readonly": "true"}
+        self.assertEqual([self.attach(read_only), self.attach(read_only, other)], 2 * [(200, "")])
+        self.third.exec(other, "sh", "-c", "cd /data; setsid sleep 600 </dev/null >/dev/null 2>&1 &")
+        self.first.lxc("config", "device", "remove", self.name, "data")
+        self.assertEqual(self.attach(disk, other), (200, ""))
+        self.write("one", "/data/note", other)
+        self.third.lxc("config", "device", "remove", other, "data")
+        self.assertNotIn(" /data ", self.read("/proc/mounts", other))
+        self.assertEqual([self.attach(disk), self.attach(read_only), self.attach(read_only, other)], 3 * [(200, "")])
+        self.assertEqual(self.read("/data/note", other), "one")
+
+    def test_a_running_vm_keeps_its_disk(self):
+        vm = self.first.name("vm")
+        self.first.create(vm, self.first.member, type="virtual-machine", config={"boot.mode": "bios", "limits.memory": "64MiB", "migration.stateful": "true"},
+                          devices={"root": {"type": "disk", "path": "/", "pool": "shared", "size": "16MiB"}})
+        before = self.disk_identity(vm)
+        self.write_disk(vm, SECTOR_WRITER)
+        self.first.turn("start", vm)
+
+        def written():
+            disk = self.read_disk(vm)
+            return [number for at in range(512, len(disk), 512) if (number := int.from_bytes(disk[at + 40:at + 42], "little"))]
+        eventually(written, "the first write", 120)
+        for target, fault in ((self.second, ""), (self.first, "instance.arrive/instance.boot/acted=fail"), (self.first, "")):
+            target.must("POST", "/internal/faults", {"arm": fault})
+            status, error = self.first.outcome("POST", f"/1.0/instances/{vm}?target={target.member}", {"migration": True, "live": True})
+            self.assertEqual((status, target.locations()[vm] == target.member), (400, False) if fault else (200, True), error)
+            count = len(written())
+            eventually(lambda: len(written()) > count, "more writes", 120)
+        self.first.turn("stop", vm, force=True)
+        sectors = written()
+        self.assertEqual((sectors, self.disk_identity(vm)), (list(range(1, len(sectors) + 1)), before))
+
+    def test_a_backup_stays_behind_and_can_be_downloaded(self):
+        self.assertEqual(self.attach(self.volume("data", self.first)), (200, ""))
+        urls = f"/1.0/instances/{self.name}/backups", f"{VOLUMES}/data/backups"
+        for url in urls:
+            self.first.must("POST", url, {"name": "monday"})
+        before = [self.third.request("GET", f"{url}/monday/export") for url in urls]
+        self.first.troupe("move", self.name, "--target", self.second.member)
+        for url in urls:
+            self.third.must("POST", f"{url}/monday", {"name": "old"})
+        self.assertTrue([self.third.request("GET", f"{url}/old/export") for url in urls] == before and before[0][0] == 200)
+        self.assertIn("still stores the backup", self.second.outcome("DELETE", f"/1.0/cluster/members/{self.first.member}")[1])
+        self.assertEqual(len(list(self.first.dir.glob("backups/*"))), 2)
+        self.first.stop()
+        self.cluster.leader()
+        self.second.delete(self.name)
+        self.second.must("DELETE", f"{urls[1]}/old")
+        self.mend()
+        eventually(lambda: not list(self.first.dir.glob("backups/*")), "the removal of the files")
 
     def test_a_volume_goes_to_the_member_that_attaches_it(self):
         disk = self.volume("data", self.third)

@@ -130,6 +130,10 @@ class ThreeMembers(RealHostTest):
         self.host.run("modprobe -a openvswitch vport-geneve rbd")
         self.run_inside("e2e/cloud_test.py", seconds=2 * SECONDS)
 
+    def test_encrypted_disks(self):
+        self.host.run("modprobe -a dm_crypt rbd")
+        self.run_inside("e2e/cloud_repair_test.py", "-k", "encrypted", seconds=SECONDS)
+
 
 if __name__ == "__main__":
     unittest.main(verbosity=2, failfast=True)
