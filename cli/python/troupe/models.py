@@ -143,23 +143,32 @@ Cloud = TypedDict("Cloud", {
     "members": "list[CloudMember]",
     "operation": str,
     "problems": list[str],
+    "recovery": "CloudRecovery",
     "setup": "CloudSetup",
     "state": str,
 }, total=False)
 CloudDisk = TypedDict("CloudDisk", {
     "device": str,
+    "device_class": str,
+    "encrypted": bool,
     "osd": int,
     "path": str,
     "problem": str,
     "serial": str,
+    "size": int,
+    "smart": str,
     "state": str,
+    "used": int,
+    "wear": int,
 }, total=False)
 CloudDiskChoice = TypedDict("CloudDiskChoice", {
+    "device_class": str,
     "encrypt": bool,
     "path": str,
     "wipe": bool,
 }, total=False)
 CloudDiskFilter = TypedDict("CloudDiskFilter", {
+    "device_class": str,
     "encrypt": bool,
     "find": str,
     "find_max": int,
@@ -202,6 +211,7 @@ CloudMember = TypedDict("CloudMember", {
     "address": str,
     "disks": "list[CloudDisk]",
     "name": str,
+    "service_problems": dict[str, str],
     "services": list[str],
     "status": str,
     "versions": dict[str, str],
@@ -221,13 +231,22 @@ CloudPlanJoin = TypedDict("CloudPlanJoin", {
 }, total=False)
 CloudPost = TypedDict("CloudPost", {
     "action": str,
+    "device_class": str,
     "disks": "list[CloudDiskChoice]",
     "force": bool,
     "inventories": "list[CloudInventory]",
+    "keep_disks": bool,
     "member": str,
+    "pool": str,
     "replaces": str,
+    "service": str,
     "setup": "CloudSetup",
     "skip_install": bool,
+}, total=False)
+CloudRecovery = TypedDict("CloudRecovery", {
+    "bytes_per_second": int,
+    "copies": int,
+    "pending": int,
 }, total=False)
 CloudServer = TypedDict("CloudServer", {
     "address": str,
