@@ -60,7 +60,10 @@ class OnCeph(SharedPoolCases, ClusterTest):
         def is_empty():
             volumes = self.ceph.catalog(OSD_POOL, "volume/")
             return all("/images/" in key for key in volumes) and len(self.ceph.images(OSD_POOL)) == 1 + 2 * len(volumes)
-        eventually(lambda: is_empty() and not self.ceph.catalog(OSD_POOL, ("map/", "fenced/")), "the removal of all images", 120)
+        try:
+            eventually(lambda: is_empty() and not self.ceph.catalog(OSD_POOL, ("map/", "fenced/")), "the removal of all images", 120)
+        except AssertionError:
+            self.fail(f"left: {self.ceph.images(OSD_POOL)} {self.ceph.catalog(OSD_POOL, ('volume/', 'map/', 'fenced/'))}")
 
     def note(self, name):
         return self.second.request("GET", f"/1.0/instances/{name}/files?path=/note")[1]

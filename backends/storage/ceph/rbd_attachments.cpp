@@ -190,8 +190,9 @@ outcome<void> rbd_attachments::release(const std::string& key, const std::string
   if (!is_own && !was.client.empty()) change.emplace(fenced_key(was.holder, was.client), text);
   auto erased = calls_->set(change, {{key, text}});
   if (erased || erased.error().code != fault::precondition) return erased;
+  if (is_own) return calls_->set({{fenced_key(was.holder, was.client), ""}}); // another member has just ended it
   auto now = TRY(calls_->value_of(key)); // its member has ended it too, or another member has the part by now
-  return now.empty() || is_own ? outcome<void>{} : erased;
+  return now.empty() ? outcome<void>{} : erased;
 }
 
 // Needs the key's lock. After a takeover the record is gone or another member's, and only the device is left.
