@@ -225,7 +225,10 @@ outcome<void> plan_pool(cloud_host& host, planned_change& plan) {
   bool exists = host.with.db.read().get(table::pools, asked.pool).has_value();
   if (auto full = exists ? "" : full_ceph_advice(TRY(host.ceph.health())); !full.empty())
     return fail(fault::wrong_state, full);
-  auto stored = exists && !asked.device_class.empty() ? TRY(host.ceph.stored_in(osd_pool)) : 0;
+  plan.found.notes.push_back(exists ? "Ceph moves the data of " + osd_pool + " in the background"
+                                    : "The storage pool " + asked.pool + " is created");
+  if (exists && asked.device_class.empty()) return {}; // it only gains disks
+  auto stored = exists ? TRY(host.ceph.stored_in(osd_pool)) : 0;
   auto records = host.with.db.read();
   auto capacities = capacities_of(records, plan, all_assignments(records), space, asked.device_class);
   if (!has_space_for_copies(capacities, 0, plan.spec.replicas))
@@ -237,8 +240,6 @@ outcome<void> plan_pool(cloud_host& host, planned_change& plan) {
   else if (!has_space_for_copies(capacities, stored * plan.spec.replicas, plan.spec.replicas))
     plan.found.problems.push_back("The disks of that class lack the space for " + size_text(stored) + "; " +
                                   more_disks_advice);
-  plan.found.notes.push_back(exists ? "Ceph moves the data of " + osd_pool + " in the background"
-                                    : "The storage pool " + asked.pool + " is created");
   return {};
 }
 
