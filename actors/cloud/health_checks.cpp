@@ -4,6 +4,7 @@
 #include "actors/cloud/coordinator.hpp"
 #include "actors/cloud/loss_forecast.hpp"
 #include "backends/cloud/ovn_central.hpp"
+#include "net/ovn/tunnel_underlay.hpp"
 #include "runtime/base/text.hpp"
 
 #include <nlohmann/json.hpp>
@@ -45,9 +46,16 @@ config_map health_checks::probe_ovn(const cloud_host& host) {
         {"/1.0/cloud/ovn/northd", "A change did not pass OVN's databases and ovn-northd: " + chassis.error().message}};
   auto wanted = std::min(std::exchange(last_probe_, *probe), *probe);
   config_map out;
-  for (auto records = host.with.db.read(); const auto& member : all_members(records))
-    if (auto name = status_of(records, member.id).chassis; member.online && !name.empty() && (*chassis)[name] < wanted)
-      out[member_url(member.name)] = "ovn-controller on " + member.name + " does not apply changes";
+  auto& db = host.with.db;
+  bool userspace = find_spec(db.read()).value_or(cloud_spec{}).userspace;
+  for (auto members = all_assignments(db.read()); const auto& member : members) {
+    auto name = status_of(db.read(), member.id).chassis, shown = name_of(db.read(), member);
+    if (!is_online(db.read(), member.id) || name.empty() || (*chassis)[name] >= wanted) continue;
+    // Tunnel addresses are unique, so two members that have exchanged theirs wait for each other.
+    auto freed = delete_outdated_chassis(name, userspace ? underlay_address(member.id) : member.underlay);
+    out[member_url(shown)] =
+        "ovn-controller on " + shown + " does not apply changes" + (freed ? "" : ": " + freed.error().message);
+  }
   return out;
 }
 

@@ -146,6 +146,12 @@ outcome<void> delete_chassis(const std::string& name) {
   return run_database_tool(southbound_database, {"--if-exists", "chassis-del", name}).map([](auto&&) {});
 }
 
+outcome<void> delete_outdated_chassis(const std::string& name, const std::string& address) {
+  auto known = TRY(run_database_tool(southbound_database,
+                                     {"--bare", "--columns=ip", "find", "Encap", "chassis_name=\"" + name + '"'}));
+  return known.empty() || known == address ? outcome<void>{} : delete_chassis(name);
+}
+
 outcome<int64_t> probe_northd() {
   TRY(run_database_tool(northbound_database, {"--wait=sb", "sync"}));
   return change_number(TRY(run_database_tool(southbound_database, {"get", "SB_Global", ".", "nb_cfg"})));

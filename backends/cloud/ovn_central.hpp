@@ -34,6 +34,8 @@ outcome<void> check_databases_joined();
 /// Removes that member's servers from the clusters, and succeeds once they are out.
 outcome<void> remove_from_databases(const assignment& member);
 outcome<void> delete_chassis(const std::string& name);
+/// Deletes it unless its tunnels end at that address. Its ovn-controller registers it again.
+outcome<void> delete_outdated_chassis(const std::string& name, const std::string& address);
 /// Sends a change through both databases and ovn-northd. Returns its number, nb_cfg.
 outcome<int64_t> probe_northd();
 /// The last such change that each chassis has applied, by its name.
