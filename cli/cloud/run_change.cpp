@@ -148,7 +148,7 @@ outcome<void> run_cloud_recover(const invocation& call) {
 
 outcome<void> run_cloud_pool(const invocation& call) {
   auto found = TRY(find_remote(call, call.text("POOL")));
-  auto name = call.text("CLASS");
+  const auto& name = call.text("CLASS");
   return change_cloud(found.on, call,
                       {{"action", "set-pool"}, {"pool", found.name}, {"device_class", name == "all" ? "" : name}},
                       "Go ahead?", "The pool " + found.name + " uses " + name + " disks");

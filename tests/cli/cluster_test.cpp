@@ -38,7 +38,11 @@ struct fake_member {
     return out;
   }
 
-  json last_body() const { return json::parse(daemon.seen().back().body); }
+  json last_body() const {
+    auto seen = daemon.seen();
+    std::erase_if(seen, [](auto& one) { return one.method == "GET"; });
+    return json::parse(seen.back().body);
+  }
 };
 
 std::string token_with(const char* name_key) {
@@ -95,6 +99,10 @@ TEST_CASE("only a machine that can keep its state moves live", "[cli][cluster]")
   std::vector<std::string> words{"move", "web", "--target", "@fast"};
   bool live = false;
   SECTION("such a machine") { live = true; }
+  SECTION("a paused one") {
+    web["status"] = "Frozen";
+    live = true;
+  }
   SECTION("a container") { web["type"] = "container"; }
   SECTION("another machine") { web.erase("expanded_config"); }
   SECTION("--stateless") { words.emplace_back("--stateless"); }
