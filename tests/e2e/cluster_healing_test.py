@@ -90,7 +90,7 @@ class Healing(ClusterTest):
         self.assertIn("is online", failover("--yes", check=False).stderr)
         first = self.shared("first", config={"boot.autostart.priority": "5"})
         self.power_off()
-        self.assertEqual([line.split(":")[0] for line in failover("--dry-run").stdout.splitlines()], [f"default/{first}", f"default/{self.name}"])
+        self.assertEqual([line.split(":")[0] for line in failover("--dry-run").stdout.splitlines()], [f"default/{self.name}", f"default/{first}"])  # running ones come first
         self.assertEqual(self.cluster.runners(self.name), set())
         failover("--yes")
         heir = self.await_heir()
