@@ -179,8 +179,9 @@ def live_migration(cluster, ceph):
             first.must("POST", f"/1.0/instances/{vm}?target={cluster[(at + 1) % 2].member}", {"migration": True, "live": True})
             taken.append(time.monotonic() - began)
             await_agent(first, vm)
+    say(seconds)
     for vm, taken in seconds.items():
-        used = json.loads(ceph.tool("rbd", "du", "--format=json", f"shared/virtual-machine_{vm}.block"))["total_used_size"]
+        used = json.loads(ceph.tool("rbd", "du", "--format=json", f"shared/virtual-machine_{vm}.block"))["images"][0]["used_size"]
         figures[f"{used >> 20}MiB"] = {"median_s": round(statistics.median(taken[1:]), 2)}
         first.delete(vm)
     return figures
