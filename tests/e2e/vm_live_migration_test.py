@@ -171,6 +171,7 @@ class BusyVm(WithTroupe):
         self.assertEqual(here.status(self.vm), "Stopped")
         here.delete(last)
         self.assert_intact()
+        self.assertIn("has changed since it was copied", here.outcome("DELETE", f"/1.0/instances/{self.vm}")[1])
         here.delete(self.vm)
         here.lxc("storage", "volume", "delete", "default", "data")
 
