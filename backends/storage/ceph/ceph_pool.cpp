@@ -291,6 +291,7 @@ pool_health ceph_store::check() {
                  : needs_opening_        ? "The connection to Ceph was interrupted"
                                          : "";
   if (!trouble.empty()) return {{{pool_trouble::unavailable, trouble}}};
+  if (attachments_->take_freed()) needs_collecting_ = true;
   return {.troubles = {}, .needs_tidying = needs_collecting_ || attachments_->needs_tidying()};
 }
 

@@ -185,7 +185,9 @@ outcome<void> rbd_attachments::release(const std::string& key, const std::string
   auto was = record::parse(text);
   bool is_own = was.holder == calls_->holder();
   if (is_own) TRY(unmap_here(was));
-  if (auto view = view_in(key); !view.empty()) TRY(remove_view(view_image(view), was));
+  auto removed = view_in(key).empty() ? outcome<void>{} : remove_view(view_image(view_in(key)), was);
+  if (!was.source.empty()) has_freed_ = true;
+  TRY(std::move(removed));
   config_map change{{key, ""}};
   if (!is_own && !was.client.empty()) change.emplace(fenced_key(was.holder, was.client), text);
   auto erased = calls_->set(change, {{key, text}});

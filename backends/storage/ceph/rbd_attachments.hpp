@@ -3,6 +3,7 @@
 #include "backends/storage/ceph/rados_catalog.hpp"
 
 #include <array>
+#include <atomic>
 
 namespace troupe {
 
@@ -33,6 +34,8 @@ public:
   outcome<void> end_all(const std::string& handle);
   void tidy();
   bool needs_tidying() const;
+  /// Whether a reader's view was removed since the last call. It may have kept a deleted image.
+  bool take_freed() { return has_freed_.exchange(false); }
 
 private:
   /// The value of a key `map/HANDLE/image`, `map/HANDLE/image.HOLDER` or `map/HANDLE/VIEW`.
@@ -64,6 +67,7 @@ private:
     bool was_used = false; // by this daemon
   };
 
+  std::atomic<bool> has_freed_ = false;
   const pool_place place_;
   const std::shared_ptr<ceph_calls> calls_;
   const std::shared_ptr<rados_catalog> catalog_;
