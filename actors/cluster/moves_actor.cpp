@@ -158,7 +158,12 @@ caf::behavior moves(caf::event_based_actor* self, services& with) {
   });
   handlers own{
       [me](host_shuts_down) -> sure_promise {
-        return me->jobs->reply_with<void>(internal_header(), evacuate_for_shutdown).untyped();
+        auto evacuate = [](job_context& job) {
+          auto done = evacuate_for_shutdown(job);
+          if (!done) log().error("This member is not evacuated before its shutdown: {}", done.error().message);
+          return done;
+        };
+        return me->jobs->reply_with<void>(internal_header(), evacuate).untyped();
       },
       [me](const job_request& request) { return begin_job(me, request); },
       [me](const fiber_work& work) { me->jobs->spawn(internal_header(), [work](job_context&) { work.run(); }); },
