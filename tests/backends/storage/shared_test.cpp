@@ -1,6 +1,12 @@
+#include "backends/storage/dir/shared_folder.hpp"
 #include "backends/storage/shared_volumes.hpp"
 #include "backends/storage/volume_labels.hpp"
+#include "runtime/base/io.hpp"
 #include "tests/backends/storage/pool_fixture.hpp"
+#include "tests/support/scratch.hpp"
+
+#include <filesystem>
+#include <fstream>
 
 using namespace troupe;
 
@@ -56,4 +62,26 @@ TEST_CASE("a member's part of a shared pool goes with it, and no other", "[stora
   CHECK(fault_of(stays.driver->judge_change(stays.settings, {{"dir.shared", "false"}})) == fault::invalid);
   CHECK(fault_of(goes.reopened({})->complete({{"dir.shared", "true"}})) == fault::invalid);
   CHECK_FALSE(must(goes.reopened({})->complete({{std::string{holder_key}, stays.holder()}})).contains(holder_key));
+}
+
+TEST_CASE("a volume is destroyed as a twin only if another member has the same disk") {
+  namespace fs = std::filesystem;
+  troupe::test::scratch share;
+  const std::string own = share.path + "/a/disks/v/root.img", other = share.path + "/b/disks/v/root.img";
+  for (const auto* path : {"/a/disks/v", "/b/disks/v", "/a/.incomplete", "/a/.trash"})
+    fs::create_directories(share.path + path);
+  troupe::shared_folder folder{"pool", share.path, "a"};
+  auto content_after = [&](const char* keeper) {
+    REQUIRE(folder.destroy_twin("b", keeper, {"disks", "v"}));
+    return troupe::read_whole_file(other).value_or("destroyed");
+  };
+  std::ofstream{other} << "data";
+  CHECK(content_after("b") == "data");
+  CHECK(content_after("a") == "data");
+  fs::copy_file(other, own);
+  CHECK(content_after("a") == "data");
+  fs::remove(own);
+  fs::create_hard_link(other, own);
+  CHECK(content_after("a") == "destroyed");
+  CHECK(troupe::read_whole_file(own).value() == "data");
 }
