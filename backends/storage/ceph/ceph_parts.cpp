@@ -1,4 +1,5 @@
 #include "backends/storage/ceph/ceph_store.hpp"
+#include "backends/storage/ceph/removal_claim.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
@@ -214,8 +215,11 @@ outcome<void> ceph_store::collect(std::string image) {
     if (facts) TRY(rename_image(name, "zombie_troupe_" + image));
     if (facts && !facts->at("snapshots").empty()) return {};
     // By name also if it cannot be opened: that completes an interrupted removal.
-    TRY(unless_missing(calls_->change("remove", {{"name", "zombie_troupe_" + image}},
-                                      "Cannot remove the RBD image " + name, data_deadline)));
+    auto zombie = "zombie_troupe_" + image;
+    TRY(with_removal_claim(*calls_, zombie, data_deadline, [&] {
+      return unless_missing(
+          calls_->change("remove", {{"name", zombie}}, "Cannot remove the RBD image " + name, data_deadline));
+    }));
     TRY(calls_->set({{zombie_key(image), ""}}));
     image = facts ? facts->at("parent") : "";
   }

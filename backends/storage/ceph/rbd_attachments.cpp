@@ -1,5 +1,6 @@
 #include "backends/storage/ceph/rbd_attachments.hpp"
 
+#include "backends/storage/ceph/removal_claim.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
@@ -185,7 +186,11 @@ outcome<void> rbd_attachments::release(const std::string& key, const std::string
   auto was = record::parse(text);
   bool is_own = was.holder == calls_->holder();
   if (is_own) TRY(unmap_here(was));
-  auto removed = view_in(key).empty() ? outcome<void>{} : remove_view(view_image(view_in(key)), was);
+  auto view = view_image(view_in(key));
+  auto remove = [&] { return remove_view(view, was); };
+  auto removed = view_in(key).empty() ? outcome<void>{}
+                 : was.source.empty() ? remove()
+                                      : with_removal_claim(*calls_, view, std::chrono::minutes{10}, remove);
   if (!was.source.empty()) has_freed_ = true;
   TRY(std::move(removed));
   config_map change{{key, ""}};
