@@ -405,6 +405,8 @@ void rest_door::close() {
 void rest_door::open(local_api& api) {
   pass_over_unknown_fields([](const std::string& path) { log().debug("Ignored the unknown field {}", path); });
   auto& context = data_->at.context;
+  context.api = &api;
+  context.bearers = &data_->at.bearers;
   auto lost = [&context, &at = data_->at](const std::string& user) {
     context.listeners.disconnect([&](const http_peer& peer) { return peer.shown && peer.shown->fingerprint == user; });
     at.browsers.cut(user);

@@ -26,6 +26,10 @@ interface Agent {
   releaseWrites @8 () -> (held :Bool);   # false: not any more
   serveGuestApi @9 (door :Door) -> (failure :Error);
   # From now on /dev/lxd/sock leads through that door, until the session ends.
+  probe   @10 (address :Text, port :UInt16, request :Data, seconds :UInt32) -> (failure :Error, reply :Data);
+  # Connects by TCP. With a `request`, sends it and returns the first line of the reply.
+  awaitChange @11 ();
+  # Answered when addresses or OOM kills may have changed since the last answer; at once for the first call.
 }
 
 interface Door {
@@ -72,6 +76,7 @@ struct Report {
   kernel      @9 :Text;
   hostname   @10 :Text;
   cards      @11 :List(Card);
+  oomKills   @12 :Int64;
   struct Address { family @0 :Text; address @1 :Text; scope @2 :Text; prefix @3 :UInt32; }
   struct Card {
     name            @0 :Text;

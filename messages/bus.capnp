@@ -64,6 +64,8 @@ struct Binding {
   plan    @2 :Text;     # and unless the consequences of a change have this digest
   dryRun  @3 :Bool;     # a change is only planned, and its operation answers nothing but `plan`
   toTrash @4 :Bool;     # what is deleted or overwritten goes to the trash
+  key     @5 :Text;     # idempotency key: the same call again gets the first one's operation, and changes nothing
+  traceparent @6 :Text; # of W3C Trace Context: the operations become spans of that trace
 }
 struct Rules {
   readOnly  @0 :Bool;
@@ -138,6 +140,15 @@ interface Bus extends(Handle(Bus)) {
   ids          @37 (project :Text = "default", allProjects :Bool) -> (items :List(ResourceId)) $reads;
   locate       @38 (id :Text) -> ResourceId $reads;
   eraseFromHistory @39 App.HistoryErasePost -> App.HistoryErasure;
+  events       @40 () -> (events :EventStream) $reads;   # of all projects that the caller may follow
+  login        @41 (token :Text) -> (bus :Bus) $implied;
+  # The first call of a TLS client that has a bearer token instead of a certificate.
+  eventTypes   @42 () -> (items :List(import "event.capnp".EventType)) $reads;
+  configurationKeys @43 () -> (json :Text) $reads;
+  resourceKinds @44 () -> (json :Text) $reads;
+  listAll      @45 (collection :Text, filter :Text) -> (json :Text) $reads;
+  # A list of all projects, as REST has it. `collection`: "images", "profiles", "storage-volumes", "operations", ...
+  figures      @46 (instances :List(Text)) -> (json :Text) $reads;   # the states of these, each as "PROJECT/NAME"
 }
 interface TrashEntry extends(Handle(TrashEntry)) {
   view    @0 () -> Trash.TrashEntry $reads;
@@ -215,10 +226,22 @@ interface Sink extends(Handle(Sink)) $resource("sink") {
   delete      @3 () -> (operation :Operation);
   deadLetters @4 () -> (items :List(Sinks.DeadLetter)) $reads;   # events that the receiver refused every time
   deleteDeadLetters @5 () -> (operation :Operation);
+  resendDeadLetters @6 () -> (operation :Operation);   # those that the receiver takes are deleted
+  test        @7 () -> (operation :Operation);         # sends one message, and fails unless the receiver takes it
 }
 
 struct ProjectView { spec @0 :Prof.ProjectSpec; etag @1 :Text; usedBy @2 :List(Text); }
 struct LimitState { name @0 :Text; limit @1 :Int64 = -1; usage @2 :UInt64; }   # limit: -1 is none
+struct NetworkAllocation { addresses @0 :Text; usedBy @1 :Text; type @2 :Text; hwaddr @3 :Text; network @4 :Text; nat @5 :Bool; }
+struct CatalogImage {
+  aliases      @0 :List(Text);
+  fingerprint  @1 :Text;
+  type         @2 :Text;
+  architecture @3 :Text;
+  size         @4 :Int64;
+  createdAt    @5 :Int64 $Json.time;
+  properties   @6 :List(Json.KeyValue) $Json.map;
+}
 interface Project extends(Handle(Project)) $resource("project") {
   view       @0 () -> ProjectView $reads;
   instances  @1 () -> (instances :Instances) $reads;
@@ -238,6 +261,8 @@ interface Project extends(Handle(Project)) $resource("project") {
   networkZones       @15 () -> (zones :NetworkZones) $reads;
   placementGroups    @16 () -> (groups :PlacementGroups) $reads;
   backupStatus       @17 (volumes :Bool) -> (items :List(Ovw.BackupStatus)) $reads;
+  networkAllocations @18 () -> (items :List(NetworkAllocation)) $reads;
+  imageCatalog       @19 (server :Text, protocol :Text, certificate :Text) -> (items :List(CatalogImage)) $reads;
 }
 
 # ---- clusters
@@ -384,11 +409,22 @@ interface Operation extends(Handle(Operation)) {
 
 interface EventStream extends(Handle(EventStream)) {
   subscribe     @0 (filter :Filter, start :Start, to :EventSink, credits :UInt32, durable :Text)
-                -> (subscription :Subscription) $reads;
+                -> (subscription :Subscription, warnings :List(Text)) $reads;
+  # `warnings` names the subjects that no event can match.
   history       @1 (kind :Text, name :Text, before :UInt64, limit :UInt32) -> (events :List(Event)) $reads;
   # Of one thing ("instance", "c1", or "id" and its ID), oldest first: the last `limit` (0: 100) before that number (0: the end).
   durables      @2 () -> (items :List(Durable)) $reads;
   deleteDurable @3 (name :Text);
+  watch         @4 (subjects :List(Text), to :EventSink, credits :UInt32)
+                -> (subscription :Subscription, warnings :List(Text)) $reads;
+  # Delivers a `snapshot` of each resource, a `marker`, and then `changed` and `removed`.
+  work          @5 (filter :Filter, start :Start, to :EventSink, durable :Text, prefetch :UInt32 = 16,
+                    ackTimeoutMs :UInt32 = 30000) -> (subscription :Subscription, warnings :List(Text)) $reads;
+  # Joins the workers of a durable subscription. Each event or gap goes to one of them, until that one calls `complete`.
+  # A worker has at most `prefetch` at a time, and needs no credits.
+  search        @6 (filter :Filter, before :UInt64, after :Int64 = -1, until :Int64, limit :UInt32)
+                -> (events :List(Event), warnings :List(Text)) $reads;
+  # Stored events, oldest first: the last `limit` (0: 100), or with `after` the first ones above that number.
   struct Durable {
     name           @0 :Text;
     filter         @1 :Filter;
@@ -399,6 +435,8 @@ interface EventStream extends(Handle(EventStream)) {
     connected      @6 :Bool;
     lag            @7 :UInt64;
     location       @8 :Text;  # the cluster member that serves it
+    workers        @9 :UInt32;
+    unacknowledged @10 :UInt32;   # events that its workers have, or will get again
   }
   struct Filter {
     # An empty member: all. Subjects are "project.kind.name.verb"; * is one part, > the rest.
@@ -432,7 +470,10 @@ struct Delivery {
     event    @3 :Event;
     bookmark @4 :Void;        # nothing happened up to here
     gap      @5 :Gap;         # these are gone: retention was faster than the reader
+    changed  @6 :Event;       # of a watch: a new or changed resource, as in `snapshot`. `source` is its URL
+    removed  @7 :Event;       # of a watch: that URL has no resource any more
   }
+  attempt @8 :UInt32;         # for a worker: 1, or more if it is delivered again
   struct Gap { from @0 :UInt64; to @1 :UInt64; }
 }
 interface EventSink {
@@ -444,6 +485,8 @@ interface Subscription {
   grant       @0 (credits :UInt32) $implied;
   acknowledge @1 (seq :UInt64) $implied;
   close       @2 () $implied;
+  complete    @3 (seqs :List(UInt64)) $implied;             # of a worker: these deliveries are done
+  retry       @4 (seq :UInt64, delayMs :UInt32) $implied;   # of a worker: deliver it again after that time
 }
 
 # ---- instances
@@ -457,6 +500,7 @@ struct InstanceView {
   expandedDevices @5 :List(Json.Device) $Json.map;
   etag            @6 :Text;
   startError      @7 :Text $Json.omitEmpty;   # why its last start has failed
+  conditions      @8 :Inst.InstanceConditions;
 }
 struct Power { timeout @0 :Int64 = -1; force @1 :Bool; stateful @2 :Bool; }   # seconds
 struct InstanceChange {
@@ -619,6 +663,7 @@ interface Image extends(Handle(Image)) {
   export @3 (metadata :ByteStream, rootfs :ByteStream) -> (split :Bool) $reads;
   refresh @4 () -> (operation :Operation);                         # from the server that it came from
   push    @5 Img.ImageExportPost -> (operation :Operation);        # to another server
+  secret  @6 () -> (secret :Text);                                 # lets an untrusted server download it
 }
 interface Alias extends(Handle(Alias)) {
   view   @0 () -> (alias :Img.ImageAliasEntry, etag :Text) $reads;

@@ -64,6 +64,7 @@ struct header {
   request_demands demands = {};
   bool to_trash = false;      // what it deletes or overwrites goes to the trash, whatever the project's trash.mode
   std::string former_id = {}; // what it creates continues the deleted or lost resource with this ID
+  std::string traceparent = {};
 };
 
 /// The header of what the daemon does on its own behalf.

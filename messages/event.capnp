@@ -44,3 +44,15 @@ struct FieldChange {
   memberOnly @4 :Bool $Json.omitEmpty;   # the key is specific to the cluster member of the event
   drift      @5 :Bool $Json.omitEmpty;   # in a plan: `old` is not what the last apply has left
 }
+
+struct EventType {
+  # One action of lifecycle events.
+  action      @0 :Text;
+  subject     @1 :Text;          # "*.instance.*.started"
+  description @2 :Text;
+  context     @3 :List(Field);
+  struct Field {
+    name @0 :Text;
+    type @1 :Text;               # string, integer or list. In `Event.context`, the last two are JSON
+  }
+}

@@ -35,6 +35,24 @@ struct VolumeNotes {
   config      @1 :List(Json.KeyValue) $Json.map;   # user.* keys
 }
 
+struct InstanceConditions {
+  # What the host has observed of a guest. Each change is also an event.
+  addresses      @0 :List(Address);          # global ones, while it runs
+  health         @1 :Text;                   # starting, healthy or unhealthy; empty: it has no probe, or is stopped
+  healthMessage  @2 :Text;                   # why it is unhealthy
+  oomKills       @3 :UInt64;                 # since its last start
+  pendingRestart @4 :List(Text);             # changed config keys that take effect at its next start
+  lastExit       @5 :Exit $Json.nullable;
+
+  struct Address { interface @0 :Text; address @1 :Text; }
+  struct Exit {
+    cause  @0 :Text;                         # stop, poweroff, exit, signal, oom, panic or unknown
+    status @1 :Int32;                        # with `exit`
+    signal @2 :Int32;                        # with `signal` and `oom`; 0: unknown
+    time   @3 :Int64 $Json.time;
+  }
+}
+
 struct InstanceStatus {
   # Local to the member that runs it.
   enum State { stopped @0; starting @1; running @2; stopping @3; freezing @4; frozen @5; error @6; thawing @7; }
@@ -55,6 +73,8 @@ struct InstanceStatus {
   idmapSize   @13 :UInt32;     # 0: it runs privileged
   goneDown    @14 :Bool;       # no user has ended it but its member's lease: it is to run again
   startError  @16 :Text;       # why its last start has failed; empty: it has not
+  conditions  @17 :InstanceConditions;
+  bootKeys    @18 :List(Json.KeyValue);   # digests of the values that it has started with, of keys that need a restart
   struct Nic { device @0 :Text; hostName @1 :Text; hwaddr @2 :Text; name @3 :Text; network @4 :Text; }
 }
 
@@ -241,6 +261,7 @@ struct InstanceState {
   cpu        @7 :Cpu;
   accelerator @8 :Text $Json.omitEmpty;   # of a running VM: "kvm" or "tcg"
   startedAt  @9 :Int64 $Json.time $Json.omitEmpty;   # of a running instance
+  conditions @10 :InstanceConditions;
   struct Disk { name @0 :Text; value @1 :Usage; struct Usage { usage @0 :Int64; } }
   struct Memory { usage @0 :Int64; usagePeak @1 :Int64; swapUsage @2 :Int64; swapUsagePeak @3 :Int64; }
   struct Cpu { usage @0 :Int64; }

@@ -35,6 +35,7 @@ struct Operation {
   progress    @21 :Progress $Json.hidden;           # only while it runs
   ancestors   @22 :List(Text) $Json.hidden;         # its parent, that one's parent, and so on
   requestDigest @23 :Text $Json.hidden;             # of a job with a requestId, which every member then recognizes
+  traceparent @24 :Text $Json.hidden;               # of the request that began it or its oldest ancestor
 }
 
 struct Progress {

@@ -44,6 +44,7 @@ struct SinkStatus {                                    # this member's; written 
   lastDeliveredAt @9 :Int64 $Json.time;
   stopped         @10 :Bool;                           # the receiver wants no more events; until the sink is changed
   waitsUntil      @11 :Int64 $Json.time;               # the receiver has asked to be left alone until then; 0: it has not
+  failingSince    @12 :Int64 $Json.time;
 }
 
 struct SinkProgress {                                  # replicated, for each sink and member

@@ -23,4 +23,5 @@ struct DurableSubscription {
   shared         @13 :Bool;           # of a member's own record: the cluster has had a copy
   holder         @14 :UInt32;         # of the cluster's copy: the member that serves the subscription
   connected      @15 :Bool;           # of the cluster's copy: it has a reader
+  projectId      @16 :Text;           # of the project that it belongs to; empty: it belongs to the server
 }

@@ -189,7 +189,7 @@ loop::handle_ptr loop::every(std::chrono::milliseconds period, std::function<voi
   return data_->start_timer(least, least, std::move(then));
 }
 
-loop::handle_ptr loop::watch_readable(int fd, std::function<void()> ready) {
+loop::handle_ptr loop::watch_readable(int fd, std::function<void()> ready, bool is_priority) {
   auto* made = data_->make_node(std::move(ready));
   if (uv_poll_init(&data_->uv, &made->poll, fd) != 0) {
     delete made;
@@ -199,7 +199,7 @@ loop::handle_ptr loop::watch_readable(int fd, std::function<void()> ready) {
   made->open = &data_->open;
   data_->open.insert(made);
   // An error on the descriptor is "readable" too: the reader finds it when it reads.
-  uv_poll_start(&made->poll, UV_READABLE | UV_DISCONNECT,
+  uv_poll_start(&made->poll, is_priority ? UV_PRIORITIZED : UV_READABLE | UV_DISCONNECT,
                 [](uv_poll_t* p, int, int) { run_callback(static_cast<node*>(p->data)->call); });
   return std::make_unique<owned_node>(made);
 }

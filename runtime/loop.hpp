@@ -34,8 +34,8 @@ public:
   handle_ptr every(std::chrono::milliseconds period, std::function<void()> then);
   /// Calls `ready` each time `fd` is readable (a pidfd: once its process ended) until the handle dies. Does not own
   /// `fd`, which must stay open as long; it is made non-blocking. One watch per descriptor; null if it cannot be
-  /// polled.
-  handle_ptr watch_readable(int fd, std::function<void()> ready);
+  /// polled. `is_priority`: waits for POLLPRI instead, by which the files of cgroups signal a change.
+  handle_ptr watch_readable(int fd, std::function<void()> ready, bool is_priority = false);
 
 private:
   struct data;

@@ -13,6 +13,14 @@ struct delete_dead_letters { // -> operation_record
   std::string sink;
 };
 
+/// Work for a sink beside its deliveries. -> operation_record
+struct run_sink_task {
+  enum class kind : uint8_t { test, resend };
+  std::shared_ptr<const header> head;
+  std::string sink;
+  kind what = kind::test;
+};
+
 /// The SINKS actor: the records of sinks, and one actor for each. `threads` is theirs alone, so that a receiver that
 /// hangs keeps nobody else waiting; it holds sinks_max.
 caf::behavior sinks(caf::event_based_actor* self, services& with, blocking_pool& threads);

@@ -9,6 +9,7 @@
 #include <caf/actor_addr.hpp>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -37,11 +38,20 @@ struct delivery {
     event,    // `event`; seq 0: a log line, which is not stored and moves no cursor
     bookmark, // nothing for this subscriber up to `at`
     gap,      // gap_from to gap_to are not kept any more. gap_from 0: the cursor was of another log (epoch or member)
+    changed,  // of a watch: `event` is the row of a new or changed resource
+    removed,  // of a watch: `event` is the row of a deleted resource, without its object
   };
   kind what = kind::event;
   message<schema::Event> event;
   event_cursor at; // go on from here; all but snapshot rows move it
   uint64_t gap_from = 0, gap_to = 0;
+  uint32_t attempt = 0; // for a worker: how often it was delivered
+};
+
+/// Of one of the readers that share a durable subscription.
+struct worker_options {
+  uint32_t prefetch = 16;          // the most deliveries that it has not completed yet
+  uint32_t ack_timeout_ms = 30000; // then a delivery goes to a worker again
 };
 
 /// To role::events; answered with subscription_ptr or an error (fault::invalid: the filter or cursor is nonsense).
@@ -57,6 +67,8 @@ struct open_subscription {
   std::function<void(const delivery&)> deliver; // any thread, must not block; in order; never more than granted
   std::function<void(const error&)> ended;      // any thread, at most once: taken over, deleted, the log restarts.
                                                 // Subscribe again from the last cursor. Not called after close()
+  bool watch = false;                           // rows, a marker, and then changed rows instead of events
+  std::optional<worker_options> worker = {};    // with `durable`; a worker needs no credits
 };
 
 /// The subscriber's end. Thread-safe; dropping the last reference closes. May outlive the events actor.
@@ -71,6 +83,10 @@ public:
   /// Durable: everything up to and with `seq` is done and is not sent again. Kept on disk within a second; after a
   /// crash before that it is sent again. A number that was not delivered ends the subscription.
   void acknowledge(uint64_t seq);
+  /// Of a worker: exactly these are done. Numbers that are done already are ignored.
+  void complete(std::vector<uint64_t> seqs);
+  /// Of a worker: it gives that delivery back.
+  void retry(uint64_t seq, uint32_t delay_ms);
   void close();
 
 private:
@@ -87,19 +103,25 @@ struct durable_facts {
   int64_t created_at = 0, acknowledged_at = 0; // ns
   std::string owner;                           // user name
   bool connected = false;
-  uint64_t lag = 0;          // events of the log behind `acknowledged`, also those that do not match
-  std::string location = {}; // the name of the member that serves it
-  bool is_shared = false;    // the cluster has had a copy of it
+  uint64_t lag = 0;            // events of the log behind `acknowledged`, also those that do not match
+  std::string location = {};   // the name of the member that serves it
+  bool is_shared = false;      // the cluster has had a copy of it
+  std::string project_id = {}; // empty: it belongs to the server
+  uint32_t workers = 0, unacknowledged = 0;
 };
 using durable_list = std::vector<durable_facts>;
 
-/// To role::events.
-struct list_durables {}; // -> durable_list, by name
-struct find_durable {    // -> durable_facts; not_found
+/// To role::events. A restricted caller reaches only subscriptions of the project in `head`; see durable_scope.hpp.
+struct list_durables { // -> durable_list, by name
+  std::shared_ptr<const header> head = internal_header();
+};
+struct find_durable { // -> durable_facts; not_found
   std::string name;
+  std::shared_ptr<const header> head = internal_header();
 };
 struct delete_durable { // -> unit; not_found. Its reader is ended
   std::string name;
+  std::shared_ptr<const header> head = internal_header();
 };
 
 /// From a subscription to the events actor.
@@ -110,6 +132,14 @@ struct grant_credits {
 struct acknowledge_events {
   uint64_t id = 0;
   uint64_t seq = 0;
+};
+struct complete_events {
+  uint64_t id = 0;
+  std::vector<uint64_t> seqs;
+};
+struct retry_event {
+  uint64_t id = 0, seq = 0;
+  uint32_t delay_ms = 0;
 };
 struct close_subscription {
   uint64_t id = 0;

@@ -108,8 +108,11 @@ struct instance_data {
   device_map booted;        // the devices it began with
   instance_volumes volumes; // what it is made of, lent while it runs; dropped with it
   std::map<std::string, std::shared_ptr<child>, std::less<>> forwarding; // proxies, by device
-  std::unique_ptr<path_watch> node_watch;  // the host's nodes of devices with required=false
-  std::shared_ptr<struct nic_upkeep> nics; // repairs its NICs and firewall rules while it runs
+  std::unique_ptr<path_watch> node_watch;          // the host's nodes of devices with required=false
+  std::shared_ptr<struct nic_upkeep> nics;         // repairs its NICs and firewall rules while it runs
+  std::shared_ptr<struct guest_observer> observer; // follows its addresses and OOM kills while it runs
+  std::shared_ptr<struct health_monitor> health;   // runs its probes
+  unsigned health_restarts = 0;                    // since it was last healthy for long
   bool adapting = false;
   bool live_is_restored = false; // `live` comes from the stored status, and was not compared with the record yet
   std::deque<std::function<void()>> adaptations;

@@ -100,6 +100,10 @@ struct services {
   std::shared_ptr<blocking_pool> long_work = std::make_shared<blocking_pool>(64); // takes as long as its data
   /// For work that takes as long as its client. An export is keyed by its project.
   std::shared_ptr<blocking_pool> exports = std::make_shared<blocking_pool>(32, keyed_limits{1024, 32, 1024});
+  /// Health probes, keyed by their project.
+  std::shared_ptr<blocking_pool> probes = std::make_shared<blocking_pool>(1, keyed_limits{1024, 64, 65536});
+  /// The number of open watches. Without one, the store does not collect the keys of changed records for them.
+  std::shared_ptr<std::atomic<size_t>> watches = std::make_shared<std::atomic<size_t>>();
   /// The daemon ends. Jobs stay at their waits from then on, and the next daemon resumes them.
   std::shared_ptr<std::atomic<bool>> is_stopping = std::make_shared<std::atomic<bool>>();
   driver_lookup network_drivers = nullptr;

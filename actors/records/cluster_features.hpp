@@ -15,5 +15,7 @@ bool all_members_have_format(const snapshot& records, uint32_t format);
 /// Disks that two members have during a live migration, readers and backup files on other members, and the repairs of a
 /// cloud.
 inline constexpr uint32_t handover_format = 19;
+/// Health probes, workers and subscriptions of projects, and the sinks for mail, chat and traces.
+inline constexpr uint32_t automation_format = 20;
 
 } // namespace troupe

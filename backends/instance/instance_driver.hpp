@@ -249,6 +249,28 @@ struct guest_report {
   int64_t root_used = 0, root_total = 0;                                     // bytes
   std::string os, os_version, kernel, hostname;
   std::vector<card> cards;
+  int64_t oom_kills = 0;
+};
+
+/// How the init process of a container has ended.
+struct init_exit {
+  int wait_status = 0;
+  int64_t oom_kills = 0; // in its whole life
+};
+
+/// The number of a container's OOM kills, and a descriptor that becomes ready when there may be more.
+struct oom_watch {
+  int64_t kills = 0;
+  unique_fd changed;
+  bool is_priority = false; // it signals POLLPRI, and is always readable
+};
+
+/// A TCP connection from within a guest.
+struct network_probe {
+  std::string address; // an IP address
+  uint16_t port = 0;
+  std::string request; // empty: only connect
+  uint32_t seconds = 0;
 };
 
 /// Runs instances of one kind. Thread-safe; every call may block and is made on a blocking thread.
@@ -300,6 +322,18 @@ public:
   virtual outcome<std::string> screenshot(const std::string&) { return no_machine(); }
   /// What somebody inside reports, asked now and waited for two seconds at most.
   virtual std::optional<guest_report> ask_guest(const std::string&) { return std::nullopt; }
+  /// Calls `then` once, on any thread, when `ask_guest` may report other addresses or OOM kills. An error: no agent can
+  /// notify us.
+  virtual void await_guest_change(const std::string&, const std::function<void(outcome<void>)>& then) {
+    then(no_machine());
+  }
+  /// Returns the first line of the reply. An error says why the probe has failed.
+  virtual outcome<std::string> probe(const std::string&, pid_t /*leader*/, const network_probe&) {
+    return fail(fault::unsupported, "This driver has no network probes");
+  }
+  virtual oom_watch watch_oom(const std::string&) { return {}; }
+  /// Between its end and `sweep`. Does not block. nullopt: unknown, as after a restart of the host.
+  virtual std::optional<init_exit> last_exit(const std::string&) { return std::nullopt; }
   /// Who hears of news; set once, before anything runs. Called on any thread, and must not block.
   virtual void listen(std::function<void(const machine_news&)>) {}
   /// Files. `path` is absolute inside the instance.

@@ -107,6 +107,7 @@ void operation_websocket(const rest_request&);
 // events.cpp
 void events_websocket(const rest_request&);
 void get_event_history(const rest_request&);
+void get_event_types(const rest_request&);
 void get_event_subscriptions(const rest_request&);
 void get_event_subscription(const rest_request&);
 void delete_event_subscription(const rest_request&);
@@ -211,6 +212,8 @@ void export_volume_backup(const rest_request&);
 void get_sink_state(const rest_request&);
 void get_dead_letters(const rest_request&);
 void delete_dead_letters_(const rest_request&);
+void post_dead_letters(const rest_request&);
+void post_sink_test(const rest_request&);
 // warnings.cpp
 void get_warnings(const rest_request&);
 void get_warning(const rest_request&);

@@ -14,6 +14,8 @@ struct door_context {
   live_streams& streams;
   tls_listeners& listeners;
   transfers& moves;
+  class local_api* api = nullptr;              // set before any client is served, as is the next
+  class cookie_connections* bearers = nullptr; // the connections of clients that have shown a bearer token
 };
 
 } // namespace troupe

@@ -117,7 +117,7 @@ loop::handle_ptr loop::every(std::chrono::milliseconds period, std::function<voi
   return made;
 }
 
-loop::handle_ptr loop::watch_readable(int fd, std::function<void()> ready) {
+loop::handle_ptr loop::watch_readable(int fd, std::function<void()> ready, bool) {
   auto made = std::make_unique<callback_handle>(loop_callback{data_->in, std::move(ready), fd});
   // Only simulated processes end. The real kernel's device events would differ between runs.
   if (std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(fd)) != "anon_inode:[eventfd]") return made;
