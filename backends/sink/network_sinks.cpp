@@ -73,6 +73,18 @@ std::unique_ptr<sink_writer> make_syslog_sink(const config_map& config) {
   return make<decltype(troupe_make_syslog_sink)>("troupe_make_syslog_sink", config);
 }
 
+std::unique_ptr<sink_writer> make_mail_sink(const config_map& config) {
+  return make<decltype(troupe_make_mail_sink)>("troupe_make_mail_sink", config);
+}
+
+std::unique_ptr<sink_writer> make_chat_sink(const config_map& config) {
+  return make<decltype(troupe_make_chat_sink)>("troupe_make_chat_sink", config);
+}
+
+std::unique_ptr<sink_writer> make_otlp_sink(const config_map& config) {
+  return make<decltype(troupe_make_otlp_sink)>("troupe_make_otlp_sink", config);
+}
+
 bool is_sink_url(const std::string& value, std::initializer_list<std::string_view> schemes, bool with_path) {
   auto loaded = module();
   if (!loaded) return false;

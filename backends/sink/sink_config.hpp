@@ -30,4 +30,7 @@ std::chrono::milliseconds sink_timeout(std::string_view type, const config_map& 
 /// Name of the file below the sinks' directory.
 std::string sink_file_name(const std::string& sink, const config_map& config);
 
+/// The bytes of the key "secret"; empty if it is malformed.
+std::string signing_key_of(std::string_view secret);
+
 } // namespace troupe

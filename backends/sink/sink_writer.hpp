@@ -13,12 +13,15 @@ namespace troupe {
 
 /// One event on its way out.
 struct sink_record {
-  std::string id;      // its cursor "epoch:member:seq": what a receiver knows a repetition by
-  std::string source;  // the member's name
-  std::string type;    // "lifecycle.instance.started"
-  std::string subject; // "default.instance.c1.started"
-  std::string time;    // RFC 3339
-  std::string data;    // a JSON object
+  std::string id;          // its cursor "epoch:member:seq": what a receiver knows a repetition by
+  std::string source;      // the member's name
+  std::string type;        // "lifecycle.instance.started"
+  std::string subject;     // "default.instance.c1.started"
+  std::string time;        // RFC 3339
+  std::string data;        // a JSON object
+  uint32_t origin = 0;     // the cluster member on which it happened
+  std::string log = {};    // random: tells the logs of servers with the same name apart
+  std::string detail = {}; // for mail and chat, "TITLE\nTEXT"; for OTLP, a JSON list of spans
 };
 
 /// How far a call of `write` came. The records before `accepted` are the receiver's; it is safe to forget them.

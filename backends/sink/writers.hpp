@@ -15,6 +15,12 @@ std::unique_ptr<sink_writer> make_nats_sink(const std::string& name, const confi
 std::unique_ptr<sink_writer> make_loki_sink(const config_map& config);
 /// Messages of RFC 5424.
 std::unique_ptr<sink_writer> make_syslog_sink(const config_map& config);
+/// One message by SMTP for all records of a write.
+std::unique_ptr<sink_writer> make_mail_sink(const config_map& config);
+/// The same, posted to the incoming webhook of a chat.
+std::unique_ptr<sink_writer> make_chat_sink(const config_map& config);
+/// Spans, by OTLP/HTTP in JSON.
+std::unique_ptr<sink_writer> make_otlp_sink(const config_map& config);
 
 /// A URL of one of these schemes with a host and without credentials; path and query only where they are allowed.
 bool is_sink_url(const std::string& value, std::initializer_list<std::string_view> schemes, bool with_path);

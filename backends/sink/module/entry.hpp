@@ -11,6 +11,9 @@ extern "C" {
                                                                           const troupe::config_map& config);
 [[gnu::visibility("default")]] troupe::sink_writer* troupe_make_loki_sink(const troupe::config_map& config);
 [[gnu::visibility("default")]] troupe::sink_writer* troupe_make_syslog_sink(const troupe::config_map& config);
+[[gnu::visibility("default")]] troupe::sink_writer* troupe_make_mail_sink(const troupe::config_map& config);
+[[gnu::visibility("default")]] troupe::sink_writer* troupe_make_chat_sink(const troupe::config_map& config);
+[[gnu::visibility("default")]] troupe::sink_writer* troupe_make_otlp_sink(const troupe::config_map& config);
 /// One of these schemes, a host, no credentials; path and query only where they are allowed.
 [[gnu::visibility("default")]] bool troupe_url_fits(const std::string& value, std::span<const std::string_view> schemes,
                                                     bool with_path);

@@ -1,5 +1,6 @@
 #include "backends/sink/module/http_sink.hpp"
 
+#include "backends/sink/module/curl_options.hpp"
 #include "backends/sink/sink_config.hpp"
 #include "backends/web/module/curl_protocols.hpp"
 #include "messages/release.hpp"
@@ -24,22 +25,12 @@ bool is_among(std::span<const long> list, long status) {
 }
 bool refuses_event(long status) { return status >= 400 && status < 500 && !is_among(passing, status); }
 
-struct header_list {
-  curl_slist* first = nullptr;
-  header_list() = default;
-  header_list(const header_list&) = delete;
-  ~header_list() { curl_slist_free_all(first); }
-  void add(const std::string& line) { first = curl_slist_append(first, line.c_str()); }
-};
-
 } // namespace
 
 http_sink::http_sink(std::string_view type, const config_map& config, std::string url, std::string receiver,
                      bool batches)
-    : url_{std::move(url)}, receiver_{std::move(receiver)}, ca_{get(config, "ca")}, user_{get(config, "user")},
-      password_{get(config, "password")}, timeout_{sink_timeout(type, config)}, batches_{batches} {
-  static const CURLcode once = curl_global_init(CURL_GLOBAL_DEFAULT);
-  static_cast<void>(once);
+    : url_{std::move(url)}, receiver_{std::move(receiver)}, config_{config}, timeout_{sink_timeout(type, config)},
+      batches_{batches} {
   for (const auto& [key, value] : config)
     if (key.starts_with("header.")) headers_.push_back(key.substr(7) + (value.empty() ? ";" : ": " + value));
   headers_.emplace_back("Expect:"); // no second of waiting for a "100 Continue"
@@ -63,7 +54,8 @@ sink_progress http_sink::write(std::span<const sink_record> records) {
 sink_progress http_sink::post(const request& what) {
   const auto& body = what.body;
   if (body.empty()) return {};
-  header_list headers;
+  curl_lines headers;
+  for (const auto& line : what.headers) headers.add(line);
   for (const auto& line : headers_) headers.add(line);
   headers.add("Content-Type: " + what.content_type);
   if (!curl_ && !(curl_ = prepared())) return {0, error{fault::backend_failed, "Cannot create the HTTP client"}};
@@ -82,9 +74,14 @@ sink_progress http_sink::post(const request& what) {
             false, true}; // it may hang or break at this event
   long status = 0;
   curl_easy_getinfo(curl_, CURLINFO_RESPONSE_CODE, &status);
-  if (status >= 200 && status < 300) return {};
+  if (status >= 200 && status < 300 && !is_refusal(received_)) return {};
+  if (status >= 200 && status < 300)
+    return {0,
+            error{fault::backend_failed,
+                  "The " + receiver_ + " rejected the data: " + received_.substr(0, answer_bytes_shown)},
+            true};
   auto why = "The " + receiver_ + " answered with status " + std::to_string(status);
-  if (!received_.empty()) why += ": " + received_;
+  if (!received_.empty()) why += ": " + received_.substr(0, answer_bytes_shown);
   sink_progress out{0, error{fault::backend_failed, why}, refuses_event(status), !is_among(busy, status),
                     status == gone};
   curl_off_t pause = 0; // of a date, too
@@ -94,42 +91,24 @@ sink_progress http_sink::post(const request& what) {
 }
 
 CURL* http_sink::prepared() {
-  CURL* made = curl_easy_init();
+  CURL* made = make_curl(url_, config_, &stopped_).release();
   if (!made) return nullptr;
-  curl_easy_setopt(made, CURLOPT_URL, url_.c_str());
   allow_web_protocols(made, true);
   curl_easy_setopt(made, CURLOPT_FOLLOWLOCATION, 0L); // where events go is what the user said, not what a server says
-  curl_easy_setopt(made, CURLOPT_PROXY, "");
-  curl_easy_setopt(made, CURLOPT_NOSIGNAL, 1L);
   curl_easy_setopt(made, CURLOPT_TIMEOUT_MS, static_cast<long>(timeout_.count()));
   curl_easy_setopt(made, CURLOPT_USERAGENT, ("troupe/" + release_version()).c_str());
   curl_easy_setopt(made, CURLOPT_ERRORBUFFER, problem_);
   curl_easy_setopt(made, CURLOPT_WRITEFUNCTION, &http_sink::on_bytes);
   curl_easy_setopt(made, CURLOPT_WRITEDATA, this);
-  curl_easy_setopt(made, CURLOPT_NOPROGRESS, 0L);
-  curl_easy_setopt(made, CURLOPT_XFERINFOFUNCTION, &http_sink::on_progress);
-  curl_easy_setopt(made, CURLOPT_XFERINFODATA, this);
-  if (!user_.empty()) {
-    curl_easy_setopt(made, CURLOPT_USERNAME, user_.c_str());
-    curl_easy_setopt(made, CURLOPT_PASSWORD, password_.c_str());
-  }
-  if (!ca_.empty()) {
-    curl_blob blob{const_cast<char*>(ca_.data()), ca_.size(), CURL_BLOB_NOCOPY};
-    curl_easy_setopt(made, CURLOPT_CAINFO_BLOB, &blob);
-  }
   return made;
 }
 
 size_t http_sink::on_bytes(char* bytes, size_t, size_t count, void* data) {
   auto* me = static_cast<http_sink*>(data);
   me->answer_bytes_ = me->received_.empty() ? count : me->answer_bytes_ + count;
-  for (size_t i = 0; i < count && me->received_.size() < answer_bytes_shown; ++i)
+  for (size_t i = 0; i < count && me->received_.size() < answer_bytes_max; ++i)
     me->received_ += bytes[i] >= ' ' && bytes[i] < 0x7f ? bytes[i] : ' ';
   return me->answer_bytes_ > answer_bytes_max ? 0 : count;
-}
-
-int http_sink::on_progress(void* data, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
-  return static_cast<http_sink*>(data)->stopped_ ? 1 : 0;
 }
 
 } // namespace troupe

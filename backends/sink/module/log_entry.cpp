@@ -55,13 +55,14 @@ bool log_entry::reaches(std::string_view least_level) const {
   return type != "logging" || rank_of_level(level) >= rank_of_level(least_level);
 }
 
-std::string log_entry::line() const {
-  std::string out;
+std::string log_entry::line(bool may_be_cut) const {
+  std::string out, last;
   for (const auto& [key, value] : fields) {
-    write_json_string(out += key + '=', value);
-    out += ' ';
+    auto field = key + '=';
+    write_json_string(field, value);
+    may_be_cut&& value.size() > 1024 ? last += ' ' + field : out += field + ' ';
   }
-  out += message;
+  out += message + last;
   std::ranges::replace_if(
       out, [](unsigned char c) { return c < ' ' || c == 0x7f; }, ' ');
   return out;

@@ -13,7 +13,8 @@ struct log_entry {
   /// False for a log line below that level.
   bool reaches(std::string_view least_level) const;
   /// key="value" for each field, and then the message. It has no control characters.
-  std::string line() const;
+  /// `may_be_cut`: values over 1 KiB follow the message, so that the first part of the line has all others.
+  std::string line(bool may_be_cut = false) const;
 };
 
 } // namespace troupe

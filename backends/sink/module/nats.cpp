@@ -90,6 +90,8 @@ private:
     if (status == NATS_OK) status = natsOptions_SetName(into, ("troupe sink " + name_).c_str());
     if (status == NATS_OK && url.starts_with("tls:")) status = natsOptions_SetSecure(into, true);
     if (status == NATS_OK && !ca.empty()) status = natsOptions_SetCATrustedCertificates(into, ca.c_str());
+    if (status == NATS_OK && config_.contains("client.cert"))
+      status = natsOptions_SetCertificatesChain(into, setting("client.cert").c_str(), setting("client.key").c_str());
     if (status == NATS_OK && !user.empty()) status = natsOptions_SetUserInfo(into, user.c_str(), password.c_str());
     if (status == NATS_OK && !token.empty()) status = natsOptions_SetToken(into, token.c_str());
     return status;
@@ -105,7 +107,9 @@ private:
     auto status = natsMsg_Create(&made, (prefix_ + "." + record.subject).c_str(), nullptr, record.data.data(),
                                  static_cast<int>(record.data.size()));
     into.reset(made);
-    if (status == NATS_OK) status = natsMsgHeader_Set(made, "Nats-Msg-Id", record.id.c_str());
+    auto id = record.id; // its number stays at the end
+    if (!record.log.empty()) id.insert(id.find(':') + 1, record.log + '/');
+    if (status == NATS_OK) status = natsMsgHeader_Set(made, "Nats-Msg-Id", id.c_str());
     return status;
   }
 
