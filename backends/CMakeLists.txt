@@ -4,7 +4,7 @@ list(FILTER shared EXCLUDE REGEX /main_)
 list(APPEND shared host/replace_file.cpp
   image/backup_layout.cpp image/image_format.cpp image/qcow2_header.cpp image/unpack_rules.cpp image/helper/report.cpp
   instance/beneath.cpp instance/frame.cpp instance/id_maps.cpp instance/helper/user_namespace.cpp
-  instance/lxc/cgroup_tree.cpp instance/lxc/leftovers.cpp instance/lxc/lxcfs_mounts.cpp instance/lxc/proc_facts.cpp
+  instance/lxc/cgroup_counters.cpp instance/lxc/cgroup_tree.cpp instance/lxc/leftovers.cpp instance/lxc/lxcfs_mounts.cpp instance/lxc/proc_facts.cpp
   instance/qemu/vfio_nodes.cpp storage/root_disk.cpp storage/ceph/krbd_request.cpp storage/ids/id_translation.cpp
   transfer/stream/send_stream.cpp)
 add_library(troupe_helper_base STATIC ${shared})
@@ -71,9 +71,9 @@ troupe_helper(troupe-ceph storage/ceph/main_troupe_ceph.cpp storage/ceph/helper/
 
 # Sinks that need large libraries; see sink/module/entry.hpp.
 file(GLOB sink_module CONFIGURE_DEPENDS sink/module/*.cpp)
-add_library(troupe-sinks MODULE ${sink_module} sink/sink_keys.cpp)
+add_library(troupe-sinks MODULE ${sink_module} sink/sink_keys.cpp ../runtime/base/encoding.cpp)
 troupe_unite(troupe-sinks "${sink_module}")
-target_link_libraries(troupe-sinks PRIVATE troupe_messages PkgConfig::curl nats::nats)
+target_link_libraries(troupe-sinks PRIVATE troupe_messages PkgConfig::curl nats::nats OpenSSL::Crypto)
 # Calls to web servers; see web/web_transfer.hpp.
 add_library(troupe-web MODULE web/module/web_transfer.cpp web/public_address.cpp web/web_url.cpp)
 target_link_libraries(troupe-web PRIVATE troupe_messages PkgConfig::curl)

@@ -140,6 +140,29 @@ public:
     });
   }
 
+  outcome<std::string> probe(const network_probe& what) override {
+    return ask<std::string>(what.seconds * kj::SECONDS + report_patience, [&](agent_session& with) {
+      auto request = with.agent().probeRequest();
+      request.setAddress(what.address);
+      request.setPort(what.port);
+      request.setRequest(kj::arrayPtr(what.request.c_str(), what.request.size()).asBytes());
+      request.setSeconds(what.seconds);
+      return request.send().then([](capnp::Response<Agent::ProbeResults>&& answer) {
+        auto reply = answer.getReply().asChars();
+        return outcome_of(answer.getFailure()).map([&] { return std::string{reply.begin(), reply.size()}; });
+      });
+    });
+  }
+
+  void await_change(const std::function<void(outcome<void>)>& then) override {
+    loop_->run([&](auto&) {
+      auto* session = connection_->session();
+      if (session == nullptr) return then(no_agent());
+      connection_->keep(session->agent().awaitChangeRequest().send().then(
+          [then](auto&&) { then({}); }, [then](kj::Exception&& why) { then(broken(why)); }));
+    });
+  }
+
   void offer_guest_api() override {
     loop_->run([this](auto&) { connection_->offer_guest_api(); });
   }

@@ -24,6 +24,10 @@ public:
   virtual outcome<void> remove_file(const std::string& path) = 0;
   /// A socket that speaks SFTP (version 3) until it is closed.
   virtual outcome<unique_fd> serve_sftp() = 0;
+  /// As those of instance_driver.
+  virtual outcome<std::string> probe(const network_probe& what) = 0;
+  virtual void await_change(const std::function<void(outcome<void>)>& then) = 0;
+
   /// For a guest API that has started to listen after the agent connected. Does not wait for the agent.
   virtual void offer_guest_api() = 0;
   /// Shows a folder of the host, which the machine has as a virtio-fs device with that tag. May be repeated.

@@ -66,6 +66,7 @@ outcome<void> outcome_of(schema::Error::Reader from) {
 guest_report report_of(Report::Reader from) {
   guest_report out;
   out.processes = from.getProcesses();
+  out.oom_kills = std::max<int64_t>(from.getOomKills(), 0);
   out.memory_total = from.getMemoryTotal();
   out.memory_used = from.getMemoryUsed();
   out.memory_peak = from.getMemoryPeak();

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <climits>
+#include <fcntl.h>
 #include <functional>
 #include <sstream>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 namespace troupe::lxc {
@@ -173,6 +175,28 @@ instance_driver::counters count_cgroups(const cgroup_tree& groups, bool unified,
     count_disks_v1(out, groups, key);
   }
   return out;
+}
+
+int64_t count_oom_kills(const cgroup_tree& groups, const std::string& key) {
+  int64_t out = 0;
+  auto lines = groups.read(key, "memory", "memory.oom_control");
+  each_field(lines ? lines : groups.read(key, "", "memory.events"), [&out](const std::string& name, int64_t count) {
+    if (name == "oom_kill") out = count;
+  });
+  return out;
+}
+
+oom_watch watch_oom_kills(const cgroup_tree& groups, bool unified, const std::string& key) {
+  auto path = unified ? groups.path(key, "") + "/memory.events" : groups.path(key, "memory") + "/memory.oom_control";
+  unique_fd file{::open(path.c_str(), O_RDONLY | O_CLOEXEC)};
+  char byte = 0; // a file that was never read counts as changed
+  if (!file || ::read(file.get(), &byte, 1) < 0) return {};
+  if (unified) return {count_oom_kills(groups, key), std::move(file), true};
+  unique_fd event{::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+  if (!groups.write(key, "memory", "cgroup.event_control",
+                    std::to_string(event.get()) + ' ' + std::to_string(file.get())))
+    event.reset();
+  return {count_oom_kills(groups, key), std::move(event)};
 }
 
 } // namespace troupe::lxc

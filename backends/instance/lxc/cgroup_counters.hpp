@@ -11,4 +11,8 @@ namespace troupe::lxc {
 instance_driver::usage measure_cgroups(const cgroup_tree& groups, bool unified, const std::string& key);
 instance_driver::counters count_cgroups(const cgroup_tree& groups, bool unified, const std::string& key);
 
+int64_t count_oom_kills(const cgroup_tree& groups, const std::string& key);
+/// With cgroup v1, the descriptor is ready just before a kill, and only if the container's own limit is the cause.
+oom_watch watch_oom_kills(const cgroup_tree& groups, bool unified, const std::string& key);
+
 } // namespace troupe::lxc

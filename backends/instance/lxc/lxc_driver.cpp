@@ -14,6 +14,7 @@
 #include "backends/instance/lxc/lxc_config.hpp"
 #include "backends/instance/lxc/lxc_exec.hpp"
 #include "backends/instance/lxc/lxc_limits.hpp"
+#include "backends/instance/lxc/lxc_probe.hpp"
 #include "backends/instance/lxc/lxc_requests.hpp"
 #include "backends/instance/lxc/lxcfs_link.hpp"
 #include "backends/instance/lxc/lxcfs_mounts.hpp"
@@ -23,6 +24,7 @@
 #include "backends/instance/lxc/zygote.hpp"
 #include "backends/instance/lxcfs_follower.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <array>
@@ -117,7 +119,7 @@ public:
   // Not earlier: a start that runs meanwhile needs them. While containers are left the kernel refuses.
   ~driver() override {
     cgroups_.remove_all();
-    ::rmdir(lock_directory().c_str());
+    ::rmdir(lock_directory_of(place_.lxcpath).c_str());
   }
 
   std::string version() const override { return version_.get(); }
@@ -300,6 +302,20 @@ public:
   }
   counters count(const std::string& key, pid_t) override { return count_cgroups(cgroups_, host_.unified_cgroups, key); }
 
+  outcome<std::string> probe(const std::string&, pid_t leader, const network_probe& what) override {
+    return probe_from(leader, what);
+  }
+  oom_watch watch_oom(const std::string& key) override { return watch_oom_kills(cgroups_, host_.unified_cgroups, key); }
+
+  std::optional<init_exit> last_exit(const std::string& key) override {
+    auto note = read_small(exit_note_of(place_.lxcpath, key));
+    auto numbers = split(note, ' ');
+    init_exit out;
+    bool is_whole =
+        numbers.size() == 2 && parse_into(numbers[0], out.wait_status) && parse_into(numbers[1], out.oom_kills);
+    return is_whole ? std::optional{out} : std::nullopt;
+  }
+
   std::vector<pid_t> sweep(const std::string& key) override {
     waiting_->end(key);
     overlays_.release(key);
@@ -307,7 +323,8 @@ public:
     protect_memory(cgroups_, key);
     place_.cpus->set(key, {});
     ::unlink(policy_file(host_, key).c_str());
-    ::unlink((lock_directory() + "/." + key).c_str());
+    ::unlink(exit_note_of(place_.lxcpath, key).c_str());
+    ::unlink((lock_directory_of(place_.lxcpath) + "/." + key).c_str());
     ::unlink((place_.lxcpath + entrances + "/" + key).c_str());
     if (host_.profiles && hanging.empty()) release(key);
     return hanging;
@@ -322,8 +339,6 @@ private:
   static constexpr std::chrono::minutes unmount_patience{10};
   static constexpr int freeze_wait_ms = 10000;
 
-  /// Where liblxc, run by root, keeps its locks.
-  std::string lock_directory() const { return "/run/lxc/lock" + place_.lxcpath; }
   std::string stage() const { return place_.lxcpath + "/.stage"; }
   /// Also before a stop, because an earlier daemon may have started the container.
   void hold_overlay(const std::string& key, pid_t leader) {

@@ -121,6 +121,13 @@ public:
     auto agent = anybody_in(key);
     return agent ? (*agent)->report() : std::nullopt;
   }
+  void await_guest_change(const std::string& key, const std::function<void(outcome<void>)>& then) override {
+    auto agent = agent_of(key);
+    agent ? (*agent)->await_change(then) : then(tl::unexpected{agent.error()});
+  }
+  outcome<std::string> probe(const std::string& key, pid_t, const network_probe& what) override {
+    return agent_of(key).and_then([&](const auto& agent) { return agent->probe(what); });
+  }
   void listen(std::function<void(const machine_news&)> who) override { news_->set(std::move(who)); }
 
   outcome<void> save(const std::string& key, const unique_fd& to) override {

@@ -4,6 +4,7 @@
 #include "backends/instance/agent/guest/file_process.hpp"
 #include "backends/instance/agent/guest/folders.hpp"
 #include "backends/instance/agent/guest/guest_api.hpp"
+#include "backends/instance/agent/guest/observation.hpp"
 #include "backends/instance/agent/guest/power.hpp"
 #include "backends/instance/agent/guest/report.hpp"
 #include "backends/instance/agent/guest/write_hold.hpp"
@@ -25,7 +26,8 @@ void fill_error(schema::Error::Builder out, const error& why) {
 
 class services final : public Agent::Server {
 public:
-  services(kj::UnixEventPort& port, const std::string& api_folder) : port_{port}, api_folder_{api_folder} {}
+  services(kj::UnixEventPort& port, const std::string& api_folder, std::weak_ptr<change_watch> changes)
+      : port_{port}, api_folder_{api_folder}, changes_{std::move(changes)} {}
 
   kj::Promise<void> exec(ExecContext context) override {
     auto begun = begin_command(port_, context.getParams().getPlan());
@@ -118,6 +120,22 @@ public:
     return kj::READY_NOW;
   }
 
+  kj::Promise<void> probe(ProbeContext context) override {
+    auto params = context.getParams();
+    auto request = params.getRequest().asChars();
+    return run_probe(port_,
+                     {params.getAddress(), params.getPort(), {request.begin(), request.size()}, params.getSeconds()})
+        .then([context](outcome<std::string>&& reply) mutable {
+          if (!reply) return fill_error(context.getResults().initFailure(), reply.error());
+          context.getResults().setReply(kj::arrayPtr(reply->c_str(), reply->size()).asBytes());
+        });
+  }
+
+  kj::Promise<void> awaitChange(AwaitChangeContext) override {
+    auto changes = changes_.lock();
+    return changes ? changes->next() : kj::Promise<void>{kj::READY_NOW};
+  }
+
 private:
   kj::Promise<void> refuse(ExecContext& context, const error& why) {
     fill_error(context.getResults().initFailure(), why);
@@ -128,18 +146,21 @@ private:
   kj::Own<write_hold> hold_; // null: nothing is held
   const std::string& api_folder_;
   kj::Own<guest_api> api_;
+  std::weak_ptr<change_watch> changes_;
 };
 
 } // namespace
 
 struct agent::session {
   uint64_t number;
+  std::shared_ptr<change_watch> changes; // its end fails the waiting call, which would keep the services alive
   kj::Own<kj::AsyncIoStream> stream;
   capnp::TwoPartyVatNetwork network{*stream, capnp::rpc::twoparty::Side::SERVER, frame_limits};
   capnp::RpcSystem<capnp::rpc::twoparty::VatId> rpc;
 
   session(uint64_t of, kj::Own<kj::AsyncIoStream> from, kj::UnixEventPort& port, const std::string& api_folder)
-      : number{of}, stream{kj::mv(from)}, rpc{capnp::makeRpcServer(network, kj::heap<services>(port, api_folder))} {}
+      : number{of}, changes{std::make_shared<change_watch>(port)}, stream{kj::mv(from)},
+        rpc{capnp::makeRpcServer(network, kj::heap<services>(port, api_folder, changes))} {}
 };
 
 agent::agent(kj::UnixEventPort& port, unique_fd pipe, line::at_end how, std::string api_folder)

@@ -143,6 +143,11 @@ void fill_memory(Report::Builder out) {
   auto memory = read_small("/proc/meminfo");
   auto total = kilobytes(memory, "MemTotal:");
   out.setMemoryTotal(total);
+  std::string counters; // one read returns only a page of it
+  unique_fd file{::open("/proc/vmstat", O_RDONLY | O_CLOEXEC)};
+  char part[4096];
+  for (ssize_t size = 0; (size = ::read(file.get(), part, sizeof part)) > 0;) counters.append(part, size);
+  out.setOomKills(parse_number<int64_t>(value_of(counters, "oom_kill ")).value_or(0));
   out.setMemoryUsed(total - kilobytes(memory, "MemAvailable:"));
   out.setSwapUsed(kilobytes(memory, "SwapTotal:") - kilobytes(memory, "SwapFree:"));
 }

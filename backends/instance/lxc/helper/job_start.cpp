@@ -2,6 +2,7 @@
 #include "backends/instance/lxc/helper/boot_files.hpp"
 #include "backends/instance/lxc/helper/device_view.hpp"
 #include "backends/instance/lxc/helper/entrance.hpp"
+#include "backends/instance/lxc/helper/exit_note.hpp"
 #include "backends/instance/lxc/helper/isolation.hpp"
 #include "backends/instance/lxc/helper/jobs.hpp"
 #include "backends/instance/lxc/helper/lxcfs_view.hpp"
@@ -154,6 +155,7 @@ outcome<void> run_start(job_context& job, schema::StartJob::Reader request) {
   if (auto isolated = isolate_next_process(); !isolated) return isolated;
   forget_entrance(job);
   allow_udev(request);
+  note_init_exit(job.lxcpath, job.key, groups);
   policy_copy policy;
   auto deadline = std::chrono::steady_clock::now() + address_timeout;
   while (!c->start(c, 0, nullptr)) {
