@@ -2,7 +2,9 @@
 
 #include "actors/cluster/health.hpp"
 #include "actors/cluster/membership.hpp"
+#include "gateway/bus/error.hpp"
 #include "gateway/bus/forwarding.hpp"
+#include "gateway/bus/login.hpp"
 #include "gateway/bus/mailbox.hpp"
 #include "gateway/bus/member_caller.hpp"
 #include "gateway/bus/place.hpp"
@@ -12,6 +14,8 @@
 #include "gateway/http/http_listener.hpp"
 #include "gateway/http/stream_relay.hpp"
 #include "gateway/trust/authentication_log.hpp"
+#include "gateway/trust/bearer_token.hpp"
+#include "gateway/trust/cookie_connections.hpp"
 #include "gateway/trust/tls_listeners.hpp"
 #include "gateway/trust/trust.hpp"
 #include "messages/bus.capnp.h"
@@ -31,6 +35,9 @@ constexpr size_t words_in_flight_max = 128 << 10; // parameters of unanswered ca
 constexpr size_t unsent_bytes_max = 4 << 20;      // of answers; then, too
 constexpr capnp::ReaderOptions frame_limits{1 << 20, 64}; // words of one message, depth of its pointers
 constexpr unsigned events_between_polls = 8; // so that a flood on one connection does not starve the others
+
+constexpr size_t strangers_max = 32;
+constexpr auto login_time = 5 * kj::SECONDS;
 
 class task_errors final : public kj::TaskSet::ErrorHandler {
 public:
@@ -202,7 +209,7 @@ private:
   // The member ends the session when its caller is not trusted any more. The session of a removed member is refused.
   void welcome_member(arrival one) {
     auto stream = io_.lowLevelProvider->wrapSocketFd(one.socket.release(), socket_flags);
-    auto& made = begin(kj::mv(stream), *one.forwarded, nullptr, true);
+    auto& made = begin(kj::mv(stream), *one.forwarded, nullptr, on_bus::member_root);
     made.of->member = one.member;
     made.of->trusted = [&with = with_, id = one.member, fingerprint = one.peer.shown->fingerprint] {
       auto peer = known_peer(with, id);
@@ -210,9 +217,10 @@ private:
     };
   }
 
-  caller fresh_caller(const http_peer& peer) const {
+  caller fresh_caller(const http_peer& peer, const std::string& token = {}) const {
     auto records = with_.db.read();
     auto out = caller_of(peer, records);
+    if (!token.empty()) out = caller_by_bearer_token(token, peer.address, records).value_or(out);
     if (auto fresh = check_access_is_fresh(records, *with_.cluster); !fresh && !peer.address.empty()) {
       out.who.level = trust::none;
       out.doubt = fresh.error().message;
@@ -223,6 +231,7 @@ private:
   // Who is not known goes again: his end of the socket pair closes with ours.
   void welcome(arrival one) {
     if (one.forwarded) return welcome_member(std::move(one));
+    if (!one.peer.shown) return await_login(std::move(one));
     auto caller = fresh_caller(one.peer);
     if (!is_known(caller.who)) return turn_away(one.peer, std::move(caller));
     log_.came_in(*head_of(caller.who));
@@ -234,10 +243,56 @@ private:
     made.of->trusted = [this, peer = std::move(one.peer), &made] { return still_trusts(peer, made); };
   }
 
+  // Such a client is not trusted yet, so its time, its bytes and the number of them are limited.
+  void await_login(arrival one) {
+    auto id = ++last_local_;
+    auto reject = [this, id] {
+      auto waiting = strangers_.extract(id);
+      if (!waiting) return;
+      turn_away(waiting.mapped().peer, fresh_caller(waiting.mapped().peer));
+      waiting.mapped().at->cut.fulfiller->fulfill();
+    };
+    if (strangers_.size() >= strangers_max)
+      strangers_.extract(strangers_.begin()).mapped().at->cut.fulfiller->fulfill();
+    auto deadline = io_.provider->getTimer().afterDelay(login_time).then(kj::cp(reject)).eagerlyEvaluate(nullptr);
+    auto& made = begin(io_.lowLevelProvider->wrapSocketFd(one.socket.release(), socket_flags), {.level = trust::none},
+                       kj::defer([this, id, deadline = kj::mv(deadline)] { strangers_.erase(id); }), [&](const auto&) {
+                         return on_bus::login_root(std::bind_front(&bus_loop::log_in, this, id), reject);
+                       });
+    made.of->doings = std::move(one.doings);
+    made.of->address = one.peer.address;
+    made.stream.set_trusted(false);
+    strangers_.emplace(id, stranger{&made, std::move(one.peer)});
+  }
+
+  bus::Bus::Client log_in(uint64_t id, const std::string& token) {
+    if (!strangers_.contains(id)) on_bus::refuse(fault::timed_out, "The login came too late");
+    auto it = strangers_.at(id);
+    auto caller = fresh_caller(it.peer, token);
+    if (!is_known(caller.who)) {
+      turn_away(it.peer, caller);
+      on_bus::refuse(caller.refused || caller.who.username.empty() ? fault::forbidden : fault::unavailable,
+                     caller.who.username.empty() && !caller.refused ? "This is no token of a bearer identity"
+                                                                    : caller.doubt);
+    }
+    strangers_.erase(id);
+    shared_.bearers->note(caller.who.username, it.peer.address);
+    log_.came_in(*head_of(caller.who));
+    trusts_(caller.who.username, caller.until);
+    it.at->stream.set_trusted(true);
+    it.at->of->who = caller.who;
+    it.at->of->trusted = [this, it, token] { return still_trusts(it.peer, *it.at, token); };
+    return user_root(it.at->of).castAs<bus::Bus>();
+  }
+
+  static capnp::Capability::Client user_root(const on_bus::session_ptr& of) {
+    return on_bus::handle_of<bus::Bus>({of, head_of(of->who), {}});
+  }
+
   // Looked up for every call, as for every request of REST: a removed certificate counts no more, nor one that has
   // expired; with other rights than before it has to come again.
-  bool still_trusts(const http_peer& peer, connection& made) {
-    auto now = fresh_caller(peer);
+  bool still_trusts(const http_peer& peer, connection& made, const std::string& token = {}) {
+    auto now = fresh_caller(peer, token);
     auto& before = made.of->who;
     bool given_same = now.who.level != trust::granted || now.who.given == before.given ||
                       (before.given && *now.who.given == *before.given);
@@ -253,8 +308,8 @@ private:
   }
 
   template <class Leaves>
-  connection& begin(kj::Own<kj::AsyncIoStream> stream, principal who, Leaves&& leaves, bool of_member = false) {
-    auto head = head_of(who);
+  connection& begin(kj::Own<kj::AsyncIoStream> stream, principal who, Leaves&& leaves,
+                    const std::function<capnp::Capability::Client(const on_bus::session_ptr&)>& make_root = user_root) {
     on_bus::session_ptr session{new on_bus::session{shared_, open_, io_, background_, share_, std::move(who)},
                                 [this](on_bus::session* over) {
                                   open_.erase(over);
@@ -262,14 +317,18 @@ private:
                                 }};
     session->ending = &ending_;
     open_.insert(session.get());
-    auto root = of_member ? on_bus::member_root(session)
-                          : capnp::Capability::Client{on_bus::handle_of<bus::Bus>({session, std::move(head), {}})};
+    auto root = make_root(session);
     auto made = kj::heap<connection>(std::move(session), kj::mv(stream), kj::mv(root));
     auto& out = *made;
     auto over = made->end();
     connections_.add(over.attach(kj::mv(made), kj::mv(leaves)));
     return out;
   }
+
+  struct stranger {
+    connection* at;
+    http_peer peer;
+  };
 
   bool ending_ = false;
   door_context& shared_;
@@ -279,6 +338,7 @@ private:
   task_errors errors_;
   std::map<uint64_t, connection*> local_; // of the unix socket, in the order they came
   uint64_t last_local_ = 0;
+  std::map<uint64_t, stranger> strangers_; // that may still log in
   std::set<const on_bus::session*> open_;
   kj::AsyncIoContext io_ = kj::setupAsyncIo();
   kj::TaskSet background_{errors_};

@@ -258,7 +258,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   root = nullptr;
   system.await_all_actors_done();
   has.tree.api.close(); // for a call that came after the first closing
-  for (auto& threads : {with.exports, with.long_work, with.urgent}) threads->finish();
+  for (auto& threads : {with.probes, with.exports, with.long_work, with.urgent}) threads->finish();
   with.pools->finish();
   blocking.finish(); // its work uses the services, and would keep the mounts of clear_host busy
   auto ended = config.clear_host && !gave_up ? clear_host(with) : listening;

@@ -27,6 +27,7 @@
 #include "gateway/trust/bearer_token.hpp"
 #include "gateway/trust/trust.hpp"
 #include "gateway/trust/trust_watch.hpp"
+#include "messages/traceparent.hpp"
 #include "messages/unknown_fields.hpp"
 #include "runtime/base/certificate.hpp"
 #include "runtime/base/uuid.hpp"
@@ -61,6 +62,7 @@ std::shared_ptr<const header> head_of(const http_request& request, principal who
   head->who = std::move(who);
   head->project = project_of(request);
   if (via != 0 && is_uuid(request.header(parent_header))) head->parent = request.header(parent_header);
+  head->traceparent = valid_traceparent(request.header("traceparent"));
   return head;
 }
 
@@ -324,7 +326,8 @@ void receive_from_user(entrance& at, const std::shared_ptr<http_request>& reques
     return answer.send(
         error_response({fault::forbidden, "The project " + project + " belongs to another user; its key " +
                                               project_owner_key + " has that user's name"}));
-  bool by_filter = request->path.starts_with("/1.0/events") && !request->parameter("filter").empty();
+  bool by_filter = request->path.starts_with("/1.0/events") && !request->parameter("filter").empty() &&
+                   request->parameter("durable").empty();
   if (!request->query.contains("project") && !is_true(request->parameter("all-projects")) && !by_filter) {
     request->query.emplace("project", project);
     request->target += (request->target.find('?') == std::string::npos ? "?project=" : "&project=") + project;

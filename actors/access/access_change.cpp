@@ -20,7 +20,8 @@ std::shared_ptr<saga> access_saga(const header& from, std::string kind, std::str
 
 message<schema::Event> access_event(const saga& plan, std::string_view type, const std::string& name,
                                     std::string_view action, bool narrowed) {
-  auto kind = plan.entity.substr(0, plan.entity.find('/'));
+  std::string kind{type}; // not the plan's: a deleted group also changes its members
+  std::ranges::replace(kind, '_', '-');
   config_map context;
   if (narrowed) context.emplace(narrowed_mark, "true");
   return lifecycle_event(*plan.head, kind, name, action, url_of({std::string{type}, {}, name}), context);

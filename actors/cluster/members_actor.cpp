@@ -314,7 +314,7 @@ void watch_health(const members_ptr& me, bool has_changed) {
   auto time = cluster_view::clock::now();
   bool is_stale = !check_access_is_fresh(me->with.db.read(), *me->with.cluster);
   if (std::exchange(me->is_access_stale, is_stale) != is_stale && is_stale)
-    me->with.cluster->tell_of_access(cluster_event({}, "cluster-quorum-lost"));
+    me->with.cluster->tell_of_access(message<schema::Event>::make([](auto e) { e.setAction("cluster-quorum-lost"); }));
   if (!has_changed && time - me->health_checked_at < health_period) return;
   me->health_checked_at = time;
   sync_health_warnings(me->with);

@@ -1,5 +1,6 @@
 #include "actors/events/durable_requests.hpp"
 
+#include "actors/events/durable_scope.hpp"
 #include "actors/events/shared_subscriptions.hpp"
 #include "actors/records/names.hpp"
 
@@ -8,10 +9,11 @@
 namespace troupe {
 namespace {
 
-constexpr size_t durables_max = 1'000;
+constexpr size_t durables_max = 1'000, durables_of_project_max = 20;
 
 outcome<void> check_durable_name(std::string_view name) {
-  return check_plain_name("Subscription", name.substr(is_cluster_subscription(name) ? 1 : 0));
+  if (auto project = project_of_durable(name); !project.empty()) TRY(check_plain_name("Project", project));
+  return check_plain_name("Subscription", short_durable_name(name).substr(is_cluster_subscription(name) ? 1 : 0));
 }
 
 std::set<std::string> durable_names(const event_log_data& log) {
@@ -26,6 +28,8 @@ void serve_durable(const log_ptr& log, const open_subscription& request, const e
                    const reader_start& start, const sure_promise& promise) {
   auto wanted = event_matcher::parse(filter);
   if (!wanted) return promise.deliver(wanted.error());
+  if (auto project = project_of_durable(request.durable); !project.empty())
+    wanted = wanted->for_reader({.level = trust::restricted, .projects = {project}});
   end_reader_of(*log, request.durable, taken_by_another_reader());
   auto made = admit(*log, request, {std::move(*wanted), request, start});
   publish_soon(*log, request.durable);
@@ -77,11 +81,16 @@ void add_durable(const log_ptr& log, const open_subscription& request, durable_f
 
 void create_durable(const log_ptr& log, const open_subscription& request, const sure_promise& promise) {
   if (auto good = check_durable_name(request.durable); !good) return promise.deliver(good.error());
-  if (durable_names(*log).size() >= durables_max)
+  auto project = project_of_durable(request.durable);
+  size_t siblings = std::ranges::count(durable_names(*log), project, project_of_durable);
+  if (siblings >= (project.empty() ? durables_max : durables_of_project_max))
     return promise.deliver(error{fault::too_large, "There are too many durable subscriptions"});
   durable_facts made{request.durable, request.filter, {}};
   made.created_at = now_ns();
   made.owner = request.head->who.username;
+  if (!may_use_durable(*request.head, made))
+    return promise.deliver(error{fault::forbidden, "You can follow the events of your projects only"});
+  if (auto bound = bind_to_project(log->with.db.read(), made); !bound) return promise.deliver(bound.error());
   add_durable(log, request, std::move(made), request, promise);
 }
 
@@ -102,16 +111,27 @@ void take_durable(const log_ptr& log, const open_subscription& request, const sh
 
 } // namespace
 
+outcome<void> check_may_open(const event_log_data& log, const open_subscription& request) {
+  auto known = show_durable(log, request.durable);
+  auto named = "The subscription \"" + short_durable_name(request.durable) + '"';
+  if (!known || is_orphan(log.with.db.read(), *known)) return fail(fault::busy, named + " is being deleted; try again");
+  if (!may_use_durable(*request.head, *known)) return fail(fault::forbidden, named + " belongs to another user");
+  auto filter = request.filter;
+  if (auto project = project_of_durable(request.durable); !project.empty() && filter.subjects.empty())
+    filter.subjects = {subject_part(project) + ".>"};
+  if (request.filter != event_filter{} && filter != known->filter)
+    return fail(fault::already_exists, named + " has a different filter; omit the filter, or delete the subscription");
+  if (!request.worker && known->workers > 0) return fail(fault::in_use, named + " has workers; join it as a worker");
+  return {};
+}
+
 void open_durable(const log_ptr& log, const open_subscription& request, const sure_promise& promise) {
   follow_shared_subscription(*log, request.durable);
   auto* own = log->durables.find(request.durable);
   bool may_exist = !own && check_durable_name(request.durable);
   auto shared = may_exist ? find_shared_subscription(log->with.db.read(), request.durable) : std::nullopt;
   if (!own && !shared) return create_durable(log, request, promise);
-  if (request.filter != event_filter{} && request.filter != (own ? *own : shared->facts).filter)
-    return promise.deliver(
-        error{fault::already_exists, "The subscription \"" + request.durable +
-                                         "\" has a different filter; omit the filter, or delete the subscription"});
+  if (auto good = check_may_open(*log, request); !good) return promise.deliver(good.error());
   own ? reopen_durable(log, request, durable_facts{*own}, promise) : take_durable(log, request, *shared, promise);
 }
 
@@ -127,8 +147,10 @@ void acknowledge_durable(event_log_data& log, const acknowledge_events& what) {
   publish_soon(log, one.durable);
 }
 
-void remove_durable(const log_ptr& log, const std::string& name, const sure_promise& promise) {
-  if (!show_durable(*log, name)) return promise.deliver(error{fault::not_found, "Subscription not found"});
+void remove_durable(const log_ptr& log, const delete_durable& request, const sure_promise& promise) {
+  auto name = full_durable_name(*request.head, request.name);
+  if (!as_seen_by(*request.head, show_durable(*log, name)))
+    return promise.deliver(error{fault::not_found, "Subscription not found"});
   auto records = log->with.db.read();
   auto* found = log->durables.find(name);
   auto own = found ? std::optional{*found} : std::nullopt;
@@ -155,6 +177,7 @@ std::optional<durable_facts> show_durable(const event_log_data& log, const std::
   }
   auto out = *own;
   out.connected = has_reader(log, name);
+  log.workers.describe(out);
   out.location = shown_location(records, own_location(records));
   auto last = records.last_seq();
   bool ours = out.acknowledged.epoch == log.origin.epoch && out.acknowledged.member == log.origin.member;
@@ -168,6 +191,19 @@ durable_list show_durables(const event_log_data& log) {
   for (auto& name : durable_names(log))
     if (auto one = show_durable(log, name)) out.push_back(std::move(*one));
   return out;
+}
+
+std::optional<durable_facts> as_seen_by(const header& head, std::optional<durable_facts> facts) {
+  if (!facts || !may_use_durable(head, *facts)) return std::nullopt;
+  if (!uses_full_durable_names(head.who)) facts->name = short_durable_name(facts->name);
+  return facts;
+}
+
+// A deletion that lacks a quorum is repeated at the next change of the standing.
+void remove_orphans(const event_log_data& log) {
+  for (const auto& one : show_durables(log))
+    if (is_orphan(log.with.db.read(), one))
+      ask<void>(log.self, handle_of(log.self), delete_durable{one.name}, [](const outcome<void>&) {});
 }
 
 } // namespace troupe

@@ -20,6 +20,7 @@ durable_record to_record(const durable_facts& facts) {
     into.setOwner(facts.owner);
     into.setPosition(facts.acknowledged.position);
     into.setShared(facts.is_shared);
+    into.setProjectId(facts.project_id);
   });
 }
 
@@ -34,6 +35,7 @@ durable_facts to_facts(const durable_record& record) {
     out.acknowledged_at = from.getAcknowledgedAt();
     out.owner = text(from.getOwner());
     out.is_shared = from.getShared();
+    out.project_id = text(from.getProjectId());
     return out;
   });
 }

@@ -19,23 +19,6 @@ constexpr std::string_view level_names[] = {"debug", "info", "warning", "error"}
 
 bool is_plain(char c) { return c > ' ' && c < 0x7f && std::string_view{".*>%"}.find(c) == std::string_view::npos; }
 
-// One part of a subject, whatever the name is.
-std::string as_part(std::string_view word) {
-  static constexpr char digits[] = "0123456789ABCDEF";
-  if (!word.empty() && std::all_of(word.begin(), word.end(), is_plain)) return std::string{word};
-  std::string out;
-  for (char c : word) {
-    if (is_plain(c)) {
-      out += c;
-      continue;
-    }
-    auto byte = static_cast<unsigned char>(c);
-    (out += '%') += digits[byte >> 4];
-    out += digits[byte & 15];
-  }
-  return out.empty() ? "_" : out;
-}
-
 std::string_view verb_of(std::string_view action, std::string_view kind) {
   bool prefixed = action.size() > kind.size() + 1 && action.starts_with(kind) && action[kind.size()] == '-';
   return prefixed ? action.substr(kind.size() + 1) : action;
@@ -52,22 +35,38 @@ bool is_part(std::string_view part) {
 
 } // namespace
 
+std::string subject_part(std::string_view word) {
+  static constexpr char digits[] = "0123456789ABCDEF";
+  if (!word.empty() && std::all_of(word.begin(), word.end(), is_plain)) return std::string{word};
+  std::string out;
+  for (char c : word) {
+    if (is_plain(c)) {
+      out += c;
+      continue;
+    }
+    auto byte = static_cast<unsigned char>(c);
+    (out += '%') += digits[byte >> 4];
+    out += digits[byte & 15];
+  }
+  return out.empty() ? "_" : out;
+}
+
 event_facts facts_of(schema::Event::Reader event) {
   event_facts facts;
   facts.type = event.getType();
   facts.level = event.getLevel();
   facts.origin = event.getOrigin();
   facts.number = event.getNumber();
-  facts.project = as_part(view(event.getProject()));
+  facts.project = subject_part(view(event.getProject()));
   if (facts.type == schema::Event::Type::LOGGING) {
     facts.kind = "log";
     facts.name = level_names[std::min<size_t>(static_cast<size_t>(facts.level), std::size(level_names) - 1)];
     facts.verb = "written";
     return facts;
   }
-  facts.kind = as_part(view(event.getKind()));
-  facts.name = as_part(view(event.getEntity()));
-  facts.verb = as_part(lower(verb_of(view(event.getAction()), view(event.getKind()))));
+  facts.kind = subject_part(view(event.getKind()));
+  facts.name = subject_part(view(event.getEntity()));
+  facts.verb = subject_part(lower(verb_of(view(event.getAction()), view(event.getKind()))));
   facts.operation = view(facts.type == schema::Event::Type::OPERATION ? event.getEntity() : event.getOperation());
   facts.ancestors = to_vector(event.getAncestors());
   facts.principal = view(event.getRequestor().getUsername());

@@ -35,6 +35,8 @@ struct event_facts {
   std::vector<std::string> ancestors = {}; // of the operation that has made the change
 };
 event_facts facts_of(schema::Event::Reader event);
+/// One part of a subject, whatever the name is.
+std::string subject_part(std::string_view word);
 /// "default.instance.c1.started"
 std::string subject_of(const event_facts& facts);
 

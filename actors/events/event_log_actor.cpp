@@ -1,8 +1,11 @@
 #include "actors/events/event_log.hpp"
 
 #include "actors/events/durable_requests.hpp"
+#include "actors/events/durable_scope.hpp"
 #include "actors/events/shared_subscriptions.hpp"
+#include "actors/events/watched_records.hpp"
 #include "actors/messaging/cluster_view.hpp"
+#include "actors/records/cluster_features.hpp"
 
 #include <caf/event_based_actor.hpp>
 
@@ -26,9 +29,9 @@ void open_with_rows(const log_ptr& log, const open_subscription& request, const 
   };
   on_blocking_thread(
       log->self, log->with,
-      [&with = log->with, wanted]() -> rows_result {
+      [&with = log->with, wanted, render = request.render]() -> rows_result {
         return reading([&]() -> rows_result {
-          auto rows = read_rows(with.db.read(), wanted, rows_bytes_max);
+          auto rows = read_rows(with.db.read(), wanted, render, rows_bytes_max);
           if (!rows) return tl::unexpected{rows.error()};
           return std::make_shared<snapshot_rows>(std::move(*rows));
         });
@@ -46,7 +49,31 @@ void open_at_start(const log_ptr& log, const open_subscription& request, const e
       });
 }
 
-sure_promise open(const log_ptr& log, const open_subscription& request) {
+outcome<void> check_options(const event_log_data& log, const open_subscription& request) {
+  if ((request.snapshot || request.watch) && (request.start != start_at::now || !request.durable.empty()))
+    return fail(fault::invalid, "A subscription that starts with a snapshot cannot have a cursor or a name");
+  if (!request.worker) return {};
+  if (request.durable.empty()) return fail(fault::invalid, "A worker needs the name of a durable subscription");
+  if (request.worker->prefetch < 1 || request.worker->prefetch > 1024)
+    return fail(fault::invalid, "The prefetch of a worker must be between 1 and 1024");
+  if (request.worker->ack_timeout_ms < 100 || request.worker->ack_timeout_ms > 86'400'000)
+    return fail(fault::invalid, "The time for an acknowledgement must be between 0.1 seconds and one day");
+  if (all_members_have_format(log.with.db.read(), automation_format)) return {};
+  return fail(fault::unsupported, "Workers need a newer release on all cluster members");
+}
+
+void open_watch(event_log_data& log, const open_subscription& request, const event_matcher& wanted,
+                const sure_promise& promise) {
+  auto added = log.watches.add(++log.last_id, request, wanted);
+  added ? promise.deliver(std::make_shared<subscription>(log.self->address(), log.last_id))
+        : promise.deliver(added.error());
+}
+
+void refuse_as_worker(event_log_data& log, uint64_t id) {
+  end(log, id, {fault::invalid, "Only a worker can complete or retry single events"});
+}
+
+sure_promise open(const log_ptr& log, open_subscription request) {
   auto promise = promise_of(log->self);
   auto refuse = [&](const error& why) {
     promise.deliver(why);
@@ -56,9 +83,14 @@ sure_promise open(const log_ptr& log, const open_subscription& request) {
   if (!wanted) return refuse(wanted.error());
   wanted = wanted->for_reader(request.head->who);
   if (log->clients.size() >= readers_max) return refuse({fault::busy, "There are too many subscribers"});
-  if (request.snapshot && (request.start != start_at::now || !request.durable.empty()))
-    return refuse({fault::invalid, "A subscription that starts with a snapshot cannot have a cursor or a name"});
-  if (request.snapshot)
+  if (auto good = check_options(*log, request); !good) return refuse(good.error());
+  if (!request.durable.empty()) request.durable = full_durable_name(*request.head, request.durable);
+  if (request.watch)
+    open_watch(*log, request, *wanted, promise);
+  else if (request.worker)
+    log->workers.join(
+        ++log->last_id, request, [&data = *log, request] { return check_may_open(data, request); }, promise);
+  else if (request.snapshot)
     open_with_rows(log, request, *wanted, promise);
   else if (!request.durable.empty())
     open_durable(log, request, promise);
@@ -72,10 +104,13 @@ sure_promise open(const log_ptr& log, const open_subscription& request) {
 caf::behavior event_log(caf::event_based_actor* self, services& with) {
   auto log = std::make_shared<event_log_data>(self, with);
   self->attach_functor([log] { // who still listens has to come back
+    error why{fault::busy, "The event log is being restarted; subscribe again"};
+    log->watches.end_all(why);
     for (auto& [id, one] : std::exchange(log->clients, {}))
-      if (one.ended) one.ended({fault::busy, "The event log is being restarted; subscribe again"});
+      if (one.ended) one.ended(why);
   });
   follow_shared_subscriptions(*log);
+  remove_orphans(*log);
   return handlers{
       [log](const committed_ptr& done) {
         for (auto& event : done->events) log->ring.append(event);
@@ -90,26 +125,59 @@ caf::behavior event_log(caf::event_based_actor* self, services& with) {
         bring_all_on(*log);
       },
       [log](grant_credits more) {
+        log->watches.grant(more.id, more.credits);
+        log->workers.start(more.id);
         auto at = log->clients.find(more.id);
         if (at == log->clients.end()) return;
         at->second.reader.grant(more.credits);
         bring_on(*log, more.id);
       },
-      [log](acknowledge_events what) { acknowledge_durable(*log, what); },
-      [log](close_subscription which) { forget(*log, which.id); },
+      [log](acknowledge_events what) {
+        log->workers.has(what.id) ? log->workers.complete({what.id, {what.seq}}) : acknowledge_durable(*log, what);
+      },
+      [log](const complete_events& what) {
+        log->workers.has(what.id) ? log->workers.complete(what) : refuse_as_worker(*log, what.id);
+      },
+      [log](const retry_event& what) {
+        log->workers.has(what.id) ? log->workers.retry(what) : refuse_as_worker(*log, what.id);
+      },
+      [log](const watched_changed& changed) {
+        log->watches.note(changed.which);
+        if (std::ranges::count(changed.which, table::projects, &record_key::first) > 0) remove_orphans(*log);
+      },
+      [log](const open_group_reader& group) {
+        auto promise = promise_of(log->self);
+        open_durable(log, group.request, promise);
+        return promise;
+      },
+      [log](close_subscription which) {
+        log->watches.remove(which.id);
+        log->workers.leave(which.id);
+        forget(*log, which.id);
+      },
       [log](const log_line& line) { tell_line(*log, line); },
       [log](const open_subscription& request) { return open(log, request); },
-      [log](list_durables) { return show_durables(*log); },
+      [log](const list_durables& request) {
+        durable_list out;
+        for (auto& one : show_durables(*log))
+          if (auto shown = as_seen_by(*request.head, one)) out.push_back(std::move(*shown));
+        return out;
+      },
       [log](const find_durable& request) -> answers<durable_facts> {
-        if (auto found = show_durable(*log, request.name)) return *found;
+        const auto& head = *request.head;
+        if (auto found = as_seen_by(head, show_durable(*log, full_durable_name(head, request.name)))) return *found;
         return error{fault::not_found, "Subscription not found"};
       },
       [log](const delete_durable& request) {
         auto promise = promise_of(log->self);
-        remove_durable(log, request.name, promise);
+        remove_durable(log, request, promise);
         return promise;
       },
-      [log](standing_changed) { follow_shared_subscriptions(*log); },
+      [log](standing_changed) {
+        follow_shared_subscriptions(*log);
+        remove_orphans(*log);
+        log->watches.note({{table::members, ""}});
+      },
       [log](const records_changed& changed) {
         for (auto& [where, key] : changed.which)
           follow_shared_subscription(*log, key.substr(shared_subscription_key("").size()));

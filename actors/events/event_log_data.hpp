@@ -3,6 +3,8 @@
 #include "actors/events/durable_subscriptions.hpp"
 #include "actors/events/event_log.hpp"
 #include "actors/events/event_reader.hpp"
+#include "actors/events/watch_set.hpp"
+#include "actors/events/worker_groups.hpp"
 
 #include <deque>
 #include <map>
@@ -32,6 +34,8 @@ struct event_log_data : std::enable_shared_from_this<event_log_data> {
   event_ring ring;
   durable_subscriptions durables;
   std::map<uint64_t, client> clients;
+  watch_set watches{self, with};
+  worker_groups workers{self, with};
   // For shared_subscriptions.hpp.
   std::set<std::string> unpublished;
   std::map<std::string, uint64_t> position_seqs; // the number that the position of a durable subscription is for

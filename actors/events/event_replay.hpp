@@ -26,7 +26,9 @@ struct snapshot_rows {
   event_counts counts;   // the same, by member
 };
 /// fault::too_large beyond `bytes_max`.
-outcome<snapshot_rows> read_rows(const snapshot& from, const event_matcher& wanted, size_t bytes_max);
+outcome<snapshot_rows> read_rows(const snapshot& from, const event_matcher& wanted, const row_renderer& render,
+                                 size_t bytes_max);
+inline error snapshot_too_large() { return {fault::too_large, "The snapshot is too large; ask for less by a filter"}; }
 
 /// The whole search, for a query that names an entity.
 std::vector<message<schema::Event>> entity_history(const snapshot& from, history_query query);

@@ -1,6 +1,8 @@
 #include "actors/events/sink.hpp"
 
 #include "actors/events/sink_failover.hpp"
+#include "actors/events/sink_setup.hpp"
+#include "actors/events/sink_tasks.hpp"
 #include "actors/events/sink_writes.hpp"
 #include "actors/events/sinks.hpp"
 #include "actors/messaging/cluster_view.hpp"
@@ -9,6 +11,8 @@
 #include "actors/records/members.hpp"
 #include "actors/records/records.hpp"
 #include "backends/sink/sink_config.hpp"
+#include "messages/event_catalog.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -31,10 +35,9 @@ struct sink_saved_a_while_ago {};
 
 namespace {
 
-constexpr uint32_t deliveries_max = 256; // in the mailbox and waiting: what the subscription may have open
-constexpr size_t batch_max = 100;
-constexpr unsigned refusals_max = 5; // then the event is a dead letter
-constexpr unsigned failures_max = 3; // then one event may be to blame, and is looked for
+constexpr int64_t sink_warning_ns = 20 * second_ns; // a receiver that only restarts raises none
+constexpr unsigned refusals_max = 5;                // then the event is a dead letter
+constexpr unsigned failures_max = 3;                // then one event may be to blame, and is looked for
 constexpr size_t dead_letters_max = 1000;
 constexpr std::chrono::milliseconds first_delay{200}, longest_delay{30'000};
 constexpr std::chrono::seconds sink_save_period{1};
@@ -52,9 +55,9 @@ struct sink_data {
   blocking_pool& threads;
   const std::string name;
   std::shared_ptr<sink_writer> writer;
-  event_filter filter;
+  sink_setup setup{with.db.read(), name};
   sink_status_record status;
-  bool sends_changes = false;
+  bool has_gathered = false; // of a grouped sink: it has waited for more events
 
   uint64_t reader = 0; // which subscription is listened to
   subscription_ptr subscription;
@@ -168,8 +171,8 @@ void move_on(const sink_ptr& me, size_t finished) {
 }
 
 void receive_backlog(const sink_ptr& me, const delivery& one) {
-  auto origin = one.event.read([](auto event) { return event.getOrigin(); });
-  if (one.what == delivery::kind::event && !me->failover.is_in_backlog(origin)) return me->backlog->grant(1);
+  auto is_wanted = [&](auto e) { return me->failover.is_in_backlog(e.getOrigin()) && me->setup.wants(me->with.db, e); };
+  if (one.what == delivery::kind::event && !one.event.read(is_wanted)) return me->backlog->grant(1);
   if (is_backlog_end(one)) {
     me->backlog_reader = 0;
     me->backlog = nullptr;
@@ -188,8 +191,9 @@ void receive(const sink_ptr& me, const sink_delivery& one) {
   if (one.reader == me->backlog_reader) return receive_backlog(me, one.what);
   if (one.reader != me->reader) return;
   me->read = one.what.at;
-  bool is_own = one.what.what == delivery::kind::event &&
-                one.what.event.read([&](auto event) { return is_for_this_member(me, event); });
+  bool is_own = one.what.what == delivery::kind::event && one.what.event.read([&](auto event) {
+    return is_for_this_member(me, event) && me->setup.wants(me->with.db, event);
+  });
   if (is_own || one.what.what == delivery::kind::gap) {
     me->waiting.push_back({one.what});
     return write_next(me);
@@ -209,6 +213,9 @@ void rest(const sink_ptr& me, const error& why, std::chrono::seconds pause = {},
   note(me, [&](schema::SinkStatus::Builder status) {
     status.setFailed(status.getFailed() + 1);
     status.setFailing(true);
+    if (status.getFailingSince() == 0) status.setFailingSince(now_ns());
+    if (!gone && now_ns() + pause.count() * second_ns - status.getFailingSince() >= sink_warning_ns)
+      raise_warning(me->with, sink_fails, "", url_of(me), why.message);
     status.setLastError(why.message);
     status.setLastErrorAt(now_ns());
     status.setWaitsUntil(pause.count() > 0 ? now_ns() + std::chrono::nanoseconds{pause}.count() : 0);
@@ -227,12 +234,12 @@ void rest(const sink_ptr& me, const error& why, std::chrono::seconds pause = {},
 void open_reader(const sink_ptr& me, uint64_t reader, const event_cursor& from,
                  const std::function<void(const outcome<subscription_ptr>&)>& then) {
   open_subscription wanted;
-  wanted.filter = me->filter;
+  wanted.filter = me->setup.filter;
   wanted.start = start_at::cursor;
   wanted.from = from;
   wanted.portable = true;
   auto to = me->self->address(); // not a handle: a subscription keeps no sink alive
-  wanted.deliver = [to, reader, sends_changes = me->sends_changes](delivery what) {
+  wanted.deliver = [to, reader, sends_changes = me->setup.sends_changes](delivery what) {
     if (!sends_changes && what.event.read([](auto event) { return event.hasChanges(); }))
       what.event = changed(what.event, [](auto event) { event.disownChanges(); });
     if (auto sink = caf::actor_cast<caf::actor>(to)) post(sink, sink_delivery{reader, what});
@@ -254,7 +261,7 @@ void subscribe(const sink_ptr& me) {
                   return send_later(me->self, delay_after(me->failures), sink_subscribe{});
                 }
                 me->subscription = *made;
-                me->subscription->grant(deliveries_max - static_cast<uint32_t>(own_waiting(me)));
+                me->subscription->grant(me->setup.window() - static_cast<uint32_t>(own_waiting(me)));
               });
 }
 
@@ -271,7 +278,7 @@ void begin_backlog(const sink_ptr& me) {
     if (reader != me->backlog_reader) return;
     if (!made) return retry_backlog(me);
     me->backlog = *made;
-    me->backlog->grant(deliveries_max);
+    me->backlog->grant(me->setup.window());
   });
 }
 
@@ -300,33 +307,27 @@ void follow_standing(const sink_ptr& me) {
 
 // ---- the way out
 
+void end_failing(const sink_ptr& me, schema::SinkStatus::Builder status) {
+  if (status.getFailingSince() != 0) resolve_warning(me->with, sink_fails, "", url_of(me));
+  status.setFailing(false);
+  status.setFailingSince(0);
+}
+
 void bury_first(const sink_ptr& me, const error& why) {
   auto records = me->with.db.read();
   size_t buried = 0;
   records.scan(table::dead_letters, dead_letters_of(me->name), [&](auto, auto) { return ++buried < dead_letters_max; });
   if (buried == dead_letters_max)
     return rest(me, {why.code, why.message + " (the sink already has " + std::to_string(buried) + " dead letters)"});
-  auto letter = to_record(me->waiting.front());
   auto at = me->waiting.front().at;
-  log().warn("Sink {} gives up on event {}: {}", me->name, letter.id, why.message);
-  char key[32];
-  std::snprintf(key, sizeof key, "%010u/%020llu", at.epoch, static_cast<unsigned long long>(at.seq));
-  batch change;
-  change.writes.push_back(put(table::dead_letters, dead_letters_of(me->name) + key,
-                              message<schema::DeadLetter>::make([&](schema::DeadLetter::Builder made) {
-                                made.setCursor(letter.id);
-                                made.setSubject(letter.subject);
-                                made.setError(why.message);
-                                made.setAttempts(me->refusals);
-                                made.setTime(now_ns());
-                                made.setEvent(letter.data);
-                              })));
+  batch change{{}, {put_dead_letter(me->name, me->waiting.front(), why, me->refusals)}};
+  raise_warning(me->with, sink_has_dead_letters, "", url_of(me), why.message);
   // In one commit: an event that is neither delivered nor a dead letter is never behind the cursor.
   auto before = me->done;
   if (!me->waiting.front().is_backlog) me->done = at;
   note(me, [&](schema::SinkStatus::Builder status) {
     status.setFailed(status.getFailed() + 1);
-    status.setFailing(false);
+    end_failing(me, status);
     status.setLastError(why.message);
     status.setLastErrorAt(now_ns());
   });
@@ -349,11 +350,12 @@ void note_accepted(const sink_ptr& me, size_t count) {
   auto gaps = static_cast<uint64_t>(std::count_if(me->waiting.begin(), me->waiting.begin() + static_cast<long>(count),
                                                   [](auto& one) { return one.what == delivery::kind::gap; }));
   move_on(me, count);
+  me->has_gathered = false;
   me->failures = 0;
   note(me, [&](schema::SinkStatus::Builder status) {
     status.setDelivered(status.getDelivered() + count);
     status.setGaps(status.getGaps() + gaps);
-    status.setFailing(false);
+    end_failing(me, status);
     status.setWaitsUntil(0);
     status.setLastDeliveredAt(now_ns());
   });
@@ -375,10 +377,13 @@ void write_next(const sink_ptr& me) {
   if (me->writing || !me->stopping.empty()) return;
   update_backlog(me);
   if (me->resting || me->waiting.empty()) return;
+  me->resting = me->setup.is_grouped && !std::exchange(me->has_gathered, true);
+  auto last = me->status.read([](auto status) { return status.getLastDeliveredAt(); });
+  if (me->resting) return send_later(me->self, me->setup.gathering_time(last), sink_retry{});
   auto ready = static_cast<size_t>(std::ranges::find_if(me->waiting, is_backlog_end) - me->waiting.begin());
   bool compares = me->doubtful && me->failures >= failures_max && me->sent == 1 && ready > 1;
   // What was refused goes alone, so that a batch in front of it is not sent five times.
-  auto count = compares ? 2 : me->refusals > 0 || me->alone > 0 ? 1 : std::min(batch_max, ready);
+  auto count = compares ? 2 : me->refusals > 0 || me->alone > 0 ? 1 : std::min(me->setup.batch_max(), ready);
   me->sent = compares ? 1 : count;
   std::vector<delivery> batch{me->waiting.begin(), me->waiting.begin() + static_cast<long>(count)};
   me->writing = true;
@@ -426,22 +431,9 @@ void restore(const sink_ptr& me) {
   auto left = std::chrono::nanoseconds{until - now_ns()};
   me->resting = stopped || left.count() > 0;
   if (me->resting && !stopped) send_later(me->self, left, sink_retry{});
-  auto spec = load<schema::SinkSpec>(records, table::sinks, me->name).value_or(message<schema::SinkSpec>{});
-  spec.read([&](schema::SinkSpec::Reader s) {
-    me->filter.subjects = to_vector(s.getFilter());
-    me->filter.types = to_vector(s.getTypes());
-    if (me->filter.types.empty()) me->filter.types = {"lifecycle", "operation"};
-    me->sends_changes = is_true(get(to_map(s.getConfig()), "changes"));
-  });
-}
-
-std::shared_ptr<sink_writer> recorded_writer(const services& with, const std::string& name) {
-  auto spec = load<schema::SinkSpec>(with.db.read(), table::sinks, name).value_or(message<schema::SinkSpec>{});
-  return spec.read([&](schema::SinkSpec::Reader s) -> std::shared_ptr<sink_writer> {
-    auto config = to_map(s.getConfig());
-    config.merge(to_map(s.getSecrets()));
-    return make_sink_writer(view(s.getType()), name, with.dir.sinks, config);
-  });
+  auto problems = joined(unmatchable_subjects(me->setup.filter.subjects), " ");
+  if (!problems.empty()) return raise_warning(me->with, sink_filter_is_dead, "", url_of(me), problems);
+  resolve_warning(me->with, sink_filter_is_dead, "", url_of(me));
 }
 
 } // namespace
@@ -476,6 +468,7 @@ caf::behavior sink(caf::event_based_actor* self, services& with, blocking_pool& 
         me->saving = false;
         if (me->unsaved && me->stopping.empty()) save_soon(me);
       },
+      [me](get_sink_writer) -> answers<std::shared_ptr<sink_writer>> { return me->writer; },
       [me](stop_sink) { return stop(me); },
       [](const resume& back) { back.run(); },
   };

@@ -16,6 +16,8 @@ using sink_spec = message<schema::SinkSpec>;
 
 outcome<void> check_filter(std::string_view type, const event_filter& wanted) {
   TRY(event_matcher::parse(wanted));
+  if (type == "otlp" && std::ranges::count(wanted.types, "operation") != std::ssize(wanted.types))
+    return fail(fault::invalid, "An OTLP sink exports only events of the type operation");
   if (std::ranges::count(wanted.types, "logging") > 0 && !has_word("loki syslog", type))
     return fail(fault::unsupported,
                 "Only Loki and syslog sinks take the type logging, because log lines are not stored; use "

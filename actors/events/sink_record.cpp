@@ -36,7 +36,8 @@ sink_record to_record(const delivery& from) {
             std::string{type_name(event.getType())} + "." + facts.kind + "." + facts.verb,
             subject_of(facts),
             to_rfc3339(event.getTime()),
-            event_json(event, cursor, true)};
+            event_json(event, cursor, true),
+            event.getOrigin()};
   });
 }
 

@@ -1,6 +1,7 @@
 #include "actors/events/sinks.hpp"
 
 #include "actors/events/sink.hpp"
+#include "actors/events/sink_tasks.hpp"
 #include "actors/messaging/child_set.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
@@ -38,6 +39,8 @@ void start_recorded(const sinks_ptr& me) {
 
 // What the deleted sink had of its own. Its actor has ended, so nothing of it comes behind.
 void forget_state(const sinks_ptr& me, const std::string& name, const step_promise& promise) {
+  for (const auto& kind : {sink_fails, sink_has_dead_letters, sink_filter_is_dead})
+    resolve_warning(me->with, kind, "", "/1.0/sinks/" + name);
   batch change;
   change.writes.push_back(erase(table::sink_statuses, name));
   me->with.db.read().scan(table::dead_letters, dead_letters_of(name), [&](std::string_view key, std::string_view) {
@@ -77,7 +80,20 @@ answers<operation_record> begin_deleting(const sinks_ptr& me, const delete_dead_
   plan->commit.events.push_back(lifecycle_event(server_wide, "sink", request.sink, "sink-dead-letters-deleted",
                                                 "/1.0/sinks/" + request.sink,
                                                 {{"count", std::to_string(plan->commit.writes.size())}}));
+  if (!request.head->plan) resolve_warning(me->with, sink_has_dead_letters, "", "/1.0/sinks/" + request.sink);
   return hand_over(me->self, me->with.find(role::operations), begin_saga{plan});
+}
+
+answers<operation_record> begin_task(const sinks_ptr& me, const run_sink_task& request) {
+  if (!is_recorded(me, request.sink)) return error{fault::not_found, "Sink not found"};
+  auto running = me->all.find(request.sink);
+  if (!running) return error{fault::busy, "The sink is starting; try again"};
+  auto promise = promise_of(me->self);
+  using writer_ptr = std::shared_ptr<sink_writer>;
+  ask<writer_ptr>(me->self, running, get_sink_writer{}, [me, request, promise](const outcome<writer_ptr>& writer) {
+    writer ? begin_sink_task(me->self, me->with, request, *writer, promise) : promise.deliver(writer.error());
+  });
+  return promise;
 }
 
 } // namespace
@@ -90,6 +106,7 @@ caf::behavior sinks(caf::event_based_actor* self, services& with, blocking_pool&
   });
   return handlers{
       [me](const delete_dead_letters& request) { return begin_deleting(me, request); },
+      [me](const run_sink_task& request) { return begin_task(me, request); },
       [me](const step_act& act) {
         return in_turn(me->self, me->with, act,
                        [me, step = act.step()](const auto& promise) { apply(me, step, promise); });

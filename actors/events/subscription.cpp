@@ -38,6 +38,8 @@ outcome<event_cursor> parse_event_cursor(std::string_view text) {
 
 void subscription::grant(uint32_t credits) { send_to(events_, grant_credits{id_, credits}); }
 void subscription::acknowledge(uint64_t seq) { send_to(events_, acknowledge_events{id_, seq}); }
+void subscription::complete(std::vector<uint64_t> seqs) { send_to(events_, complete_events{id_, std::move(seqs)}); }
+void subscription::retry(uint64_t seq, uint32_t delay_ms) { send_to(events_, retry_event{id_, seq, delay_ms}); }
 void subscription::close() { send_to(events_, close_subscription{id_}); }
 
 } // namespace troupe

@@ -2,6 +2,7 @@
 
 #include "actors/events/event_filter.hpp"
 #include "actors/messaging/mail.hpp"
+#include "actors/records/records.hpp"
 #include "messages/envelope.hpp"
 #include "messages/event.capnp.h"
 #include "messages/message.hpp"
@@ -54,6 +55,11 @@ struct worker_options {
   uint32_t ack_timeout_ms = 30000; // then a delivery goes to a worker again
 };
 
+/// The row of one record (watched_records.hpp). nullopt: it does not exist, the filter does not cover it, or the
+/// filter's reader may not see it. Runs on a blocking thread.
+using row_renderer = std::function<std::optional<message<schema::Event>>(
+    const snapshot& records, const event_matcher& wanted, const record_key& of)>;
+
 /// To role::events; answered with subscription_ptr or an error (fault::invalid: the filter or cursor is nonsense).
 /// Nothing is delivered before credits are granted.
 struct open_subscription {
@@ -68,7 +74,8 @@ struct open_subscription {
   std::function<void(const error&)> ended;      // any thread, at most once: taken over, deleted, the log restarts.
                                                 // Subscribe again from the last cursor. Not called after close()
   bool watch = false;                           // rows, a marker, and then changed rows instead of events
-  std::optional<worker_options> worker = {};    // with `durable`; a worker needs no credits
+  std::optional<worker_options> worker = {};    // with `durable`; any grant starts a worker, which counts no credits
+  row_renderer render = {};                     // needed for `snapshot` and `watch`
 };
 
 /// The subscriber's end. Thread-safe; dropping the last reference closes. May outlive the events actor.

@@ -29,6 +29,7 @@ void fill_common(schema::Operation::Builder op, const std::string& id, const std
   op.setLocation(location);
   op.setProject(head.project);
   op.setRequestId(head.request_id);
+  if (!head.traceparent.empty()) op.setTraceparent(head.traceparent);
   if (!head.request_id.empty()) op.setRequestDigest(head.request_digest);
   op.setParent(head.parent);
   op.setEntity(std::string{entity});

@@ -53,6 +53,21 @@ bool has_backup_keys(const write& one) {
                              [](auto& entry) { return entry.first.starts_with("backups."); });
 }
 
+template <class Schema>
+bool has_health_keys(const write& one) {
+  return one.value->find("health.") != std::string::npos &&
+         std::ranges::any_of(config_in(message<Schema>::from_bytes(*one.value)),
+                             [](auto& entry) { return entry.first.starts_with("health."); });
+}
+
+bool has_sink_of_20(const write& one) {
+  return message<schema::SinkSpec>::from_bytes(*one.value).read([](schema::SinkSpec::Reader sink) {
+    auto secrets = to_map(sink.getSecrets());
+    return has_word("mail chat otlp", view(sink.getType())) || secrets.contains("client.key") ||
+           secrets.contains("secret");
+  });
+}
+
 bool has_job_keys_of_18(const write& one) {
   return std::ranges::any_of(config_in(message<schema::JobSpec>::from_bytes(*one.value)), [](auto& entry) {
     return matches_key("append_only claim drill. hooks. keep.within prune. reserve retries* timeout", entry.first);
@@ -120,6 +135,9 @@ constexpr cluster_feature cluster_features[] = {
        return matches_key("cloud.osd_memory cluster.evacuate_on_shutdown cluster.migration_bandwidth instances.",
                           one.key);
      }},
+    {automation_format, "A key health.*", table::instances, has_health_keys<schema::InstanceSpec>},
+    {automation_format, "A key health.*", table::profiles, has_health_keys<schema::ProfileSpec>},
+    {automation_format, "This sink", table::sinks, has_sink_of_20},
     {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
 

@@ -1,9 +1,13 @@
 #include "actors/records/lifecycle_event.hpp"
 
 #include "actors/records/caller.hpp"
+#include "messages/config_key.hpp"
+#include "messages/event_catalog.hpp"
 #include "messages/json.hpp"
+#include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "messages/time.hpp"
+#include "runtime/log.hpp"
 
 #include <utility>
 
@@ -15,6 +19,15 @@ schema::Principal::Protocol protocol_of(std::string_view name) {
   for (auto each : {protocol::UNIX, protocol::TLS, protocol::OIDC, protocol::CLUSTER, protocol::BEARER})
     if (protocol_name(each) == name) return each;
   return protocol::INTERNAL;
+}
+
+// The tests fail on this line of the log.
+void check_catalog(std::string_view kind, std::string_view action, const config_map& context) {
+  const auto* type = find_event_type(action);
+  if (type == nullptr || !has_word(type->kind, kind))
+    return log().error("The event catalog lacks {} of {}", action, kind);
+  for (const auto& [name, value] : context)
+    if (type->type_of(name).empty()) log().error("The event catalog lacks the field {} of {}", name, action);
 }
 
 struct state_row {
@@ -50,21 +63,31 @@ void write_changes(std::string& out, capnp::List<schema::FieldChange>::Reader ch
   out += ']';
 }
 
+// The erasure of a value from the history can leave text in place of JSON.
+void write_context(std::string& out, schema::Event::Reader event) {
+  const auto* type = find_event_type(view(event.getAction()));
+  bool has_json = type != nullptr && type->context.find(':') != std::string_view::npos;
+  write_json_name(out, "context");
+  out += '{';
+  for (auto entry : event.getContext()) {
+    auto value = view(entry.getValue());
+    write_json_name(out, view(entry.getKey()));
+    if (has_json && has_word("integer list", type->type_of(view(entry.getKey()))) &&
+        !try_parse_json(value).is_discarded())
+      out += value;
+    else
+      write_json_string(out, value);
+  }
+  out += '}';
+}
+
 void write_lifecycle(std::string& out, schema::Event::Reader event, bool with_changes) {
   out += '{';
   write_json_name(out, "action");
   write_json_string(out, view(event.getAction()));
   write_json_name(out, "source");
   write_json_string(out, shown_url(view(event.getSource())));
-  if (event.getContext().size() > 0) {
-    write_json_name(out, "context");
-    out += '{';
-    for (auto entry : event.getContext()) {
-      write_json_name(out, view(entry.getKey()));
-      write_json_string(out, view(entry.getValue()));
-    }
-    out += '}';
-  }
+  if (event.getContext().size() > 0) write_context(out, event);
   if (event.hasRequestor()) write_requestor(out, event.getRequestor());
   if (with_changes && event.getChanges().size() > 0) write_changes(out, event.getChanges());
   out += '}';
@@ -105,13 +128,15 @@ void fill(schema::Principal::Builder into, const principal& from) {
 
 message<schema::Event> lifecycle_event(const header& head, std::string_view kind, std::string_view entity,
                                        std::string_view action, std::string_view source, const config_map& context) {
+  check_catalog(kind, action, context);
   return message<schema::Event>::make([&](schema::Event::Builder event) {
     event.setType(schema::Event::Type::LIFECYCLE);
     event.setProject(head.project);
     event.setKind(std::string{kind});
     event.setEntity(std::string{entity});
     event.setAction(std::string{action});
-    bool plain = head.project.empty() || head.project == "default";
+    bool plain =
+        head.project.empty() || head.project == "default" || source.find("?project=") != std::string_view::npos;
     event.setSource(std::string{source} + (plain ? "" : "?project=" + head.project));
     fill(event.initContext(static_cast<unsigned>(context.size())), context);
     if (head.who.protocol != "internal") fill(event.initRequestor(), head.who);
@@ -193,6 +218,10 @@ std::string event_json(schema::Event::Reader event, std::string_view cursor, boo
     write_json_string(out, view(event.getProject()));
   }
   if (!cursor.empty() && event.hasResourceId()) write_resource_id(out, event);
+  if (!cursor.empty() && event.getOperation().size() > 0) {
+    write_json_name(out, "operation");
+    write_json_string(out, view(event.getOperation()));
+  }
   if (!cursor.empty()) {
     write_json_name(out, "cursor");
     write_json_string(out, cursor);

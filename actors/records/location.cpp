@@ -80,7 +80,10 @@ status_record member_lookup::status_of(schema::InstanceSpec::Reader spec) {
   if (owner.is_here) return load<schema::InstanceStatus>(records_, table::statuses, key).value_or(never_ran);
   auto status = load<schema::InstanceStatus>(records_, table::reports, report_key(location, table::statuses, key))
                     .value_or(never_ran);
-  return owner.online ? status : changed(status, [](auto s) { s.setState(schema::InstanceStatus::State::ERROR); });
+  return owner.online ? status : changed(status, [](auto s) {
+    s.setState(schema::InstanceStatus::State::ERROR);
+    s.disownConditions();
+  });
 }
 
 std::string report_key(std::string_view location, table where, std::string_view key) {

@@ -160,7 +160,7 @@ private:
     }
   }
 
-  // A zone's records and a project's default profile have no events of their own when their parent is deleted.
+  // A zone's records and a project's default profile have no old values of their own when their parent is deleted.
   void note_deleted_child(const tracked_table& of, const std::string& project, const std::string& path,
                           const std::string& before) {
     bool is_profile = path == "/1.0/profiles/default";

@@ -5,7 +5,7 @@
 
 namespace troupe {
 
-/// In the changes of a deletion, {deleted_with_field, LIST} has the number of resources that went without an event.
+/// In the changes of a deletion, {deleted_with_field, LIST} has the number of resources that were deleted with it.
 inline constexpr const char* deleted_with_field = "deleted_with";
 
 /// Adds the old and new values of the resources that the batch writes to the lifecycle events that announce them. It

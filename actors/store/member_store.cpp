@@ -101,7 +101,7 @@ outcome<std::unique_ptr<member_store>> member_store::make(services& with, ways_o
       with.db, options,
       {send, std::move(out.tell), std::move(out.wrote),
        [store = made.get()](const replication::decision& change) { add_access_events(store->access_events_, change); },
-       [store = made.get()](replication::resync_reason why) { store->save_tables(why); }});
+       [store = made.get()](replication::resync_reason why) { store->save_tables(why); }, std::move(out.stored)});
   if (!replica) return tl::unexpected{replica.error()};
   made->replica_ = std::move(*replica);
   return made;

@@ -14,8 +14,9 @@ class member_store {
 public:
   using answer = replication::outbox::answer;
   struct ways_out {
-    std::function<void(const committed&)> tell;           // events that are on disk
-    std::function<void(const std::vector<write>&)> wrote; // what other members have changed
+    std::function<void(const committed&)> tell;                 // events that are on disk
+    std::function<void(const std::vector<write>&)> wrote;       // what other members have changed
+    std::function<void(const std::vector<write>&)> stored = {}; // all changes
   };
 
   /// `restarted`: it was a member before, and changes of that time may be on their way.

@@ -6,6 +6,7 @@
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/news.hpp"
 #include "actors/config/server_keys.hpp"
+#include "actors/events/watched_records.hpp"
 #include "actors/messaging/readiness.hpp"
 #include "actors/messaging/settle_store.hpp"
 #include "actors/ovn/ovn.hpp"
@@ -13,6 +14,7 @@
 #include "actors/records/ovn_records.hpp"
 #include "actors/records/record_changes.hpp"
 #include "actors/store/change_history.hpp"
+#include "actors/store/deletion_events.hpp"
 #include "actors/store/id_upkeep.hpp"
 #include "actors/store/member_store.hpp"
 #include "actors/store/pending_arrivals.hpp"
@@ -59,6 +61,7 @@ struct store_state {
   records_changed on_labels = {}; // that the labels in the pools do not say yet
   bool flushing = false, configured = false;
   records_changed for_ovn = {};
+  watched_changed for_watches = {};
 
   // In a cluster.
   std::unique_ptr<member_store> member = {};
@@ -89,11 +92,18 @@ void trim_events(caf::event_based_actor* self, store_state& state) {
   if (*more) begin_trim(self, state);
 }
 
+// Subscriptions go with their project, so its deletion is reported without a watch, too.
+void note_for_watches(store_state& state, const std::vector<write>& writes) {
+  for (const auto& one : writes)
+    if (*state.with.watches > 0 || (one.where == table::projects && !one.value))
+      note_watched(state.for_watches.which, one);
+}
+
 /// Batches that share a record of the log do not see each other. So those that name things are not among those that
 /// take things away, and what becomes of a right on what goes is worked out alone.
 class ordered_commit {
 public:
-  explicit ordered_commit(store& db) : db_{db} {}
+  explicit ordered_commit(store_state& state) : state_{state}, db_{state.with.db} {}
 
   std::vector<outcome<committed>> run(const std::vector<pending>& waiting) {
     for (auto& one : waiting) add(*one.what);
@@ -145,6 +155,7 @@ private:
   void flush() {
     if (together_.empty()) return;
     auto done = db_.commit(together_);
+    for (const auto& one : together_) note_for_watches(state_, one.writes);
     for (size_t i = 0; i < done.size(); ++i) results_[whose_[i]] = std::move(done[i]);
     together_.clear();
     whose_.clear();
@@ -152,6 +163,7 @@ private:
     ties_ = {};
   }
 
+  store_state& state_;
   store& db_;
   std::vector<batch> together_;
   std::vector<size_t> whose_; // where their results go
@@ -192,7 +204,8 @@ void note_writes(caf::event_based_actor* self, store_state& state, const std::ve
   state.with.ready->commits.note_change();
 }
 
-void tell_ovn(caf::event_based_actor* self, store_state& state) {
+void notify_of_writes(caf::event_based_actor* self, store_state& state) {
+  if (!state.for_watches.which.empty()) send(self, state.with.find(role::events), std::exchange(state.for_watches, {}));
   auto changed = std::exchange(state.for_ovn, {});
   if (changed.which.contains({table::ovn, ovn_owner_key}) ||
       (!changed.which.empty() && !ovn_owner(state.with.db.read()).empty()))
@@ -232,7 +245,7 @@ void settle_member(caf::event_based_actor* self, store_state& state) {
   if (other_members || before != after) tell_standing(self, state);
   if (after.current && !before.current) send(self, state.with.find(role::operations), journal_complete{});
   for (auto& [who, what] : std::exchange(state.untold, {})) send(self, state.with.find(who), std::move(what));
-  tell_ovn(self, state);
+  notify_of_writes(self, state);
   // After the changed records: what the events tell of is reported before they leave.
   if (auto seq = std::exchange(state.on_disk, 0)) send(self, state.with.find(role::news), events_on_disk{seq});
   auto alarm = cluster_view::clock::now() + rest;
@@ -248,7 +261,8 @@ void begin_membership(caf::event_based_actor* self, store_state& state, bool res
   };
   auto wrote = [self, &state](const std::vector<write>& writes) { note_writes(self, state, writes, true); };
   name_origin(state);
-  auto made = member_store::make(state.with, {tell, wrote}, restarted);
+  auto made =
+      member_store::make(state.with, {tell, wrote, std::bind_front(note_for_watches, std::ref(state))}, restarted);
   if (!made) throw std::runtime_error{made.error().message};
   state.member = std::move(*made);
   settle_member(self, state);
@@ -294,12 +308,13 @@ outcome<void> leave_cluster(caf::event_based_actor* self, store_state& state, co
   if (auto migrated = migrate_ids(state.with.db); !migrated)
     log().warn("Resources have no IDs yet: {}", migrated.error().message);
   note_writes(self, state, rest.writes, true);
+  state.for_watches.which = all_watched();
   auto ended = std::move(state.member); // the answers below refer to it
   state.unanswered.clear();
   state.with.cluster->set({});
   send(self, state.with.find(role::events), std::make_shared<const committed>(std::move(*done)));
   for (auto& [who, what] : std::exchange(state.untold, {})) send(self, state.with.find(who), std::move(what));
-  tell_ovn(self, state);
+  notify_of_writes(self, state);
   tell_standing(self, state);
   for (auto& one : held)
     one.then(replication::needs_cluster(one.what) ? tl::unexpected{no_majority()}
@@ -317,7 +332,7 @@ bool enters_cluster(const batch& what) {
 
 void commit_alone(caf::event_based_actor* self, store_state& state) {
   auto waiting = std::exchange(state.waiting, {});
-  auto results = ordered_commit{state.with.db}.run(waiting);
+  auto results = ordered_commit{state}.run(waiting);
   auto events = state.with.find(role::events);
   bool entered = false;
   for (size_t i = 0; i < waiting.size(); ++i) {
@@ -331,7 +346,7 @@ void commit_alone(caf::event_based_actor* self, store_state& state) {
     if (!done->events.empty()) send(self, events, done);
     waiting[i].then({});
   }
-  tell_ovn(self, state);
+  notify_of_writes(self, state);
   if (entered) begin_membership(self, state, false);
 }
 
@@ -382,6 +397,7 @@ caf::behavior store_actor(caf::event_based_actor* self, services& with) {
         auto promise = promise_of(self);
         auto change = decode(*request);
         add_change_history(state->with.db, change);
+        add_deletion_events(state->with.db, change);
         enqueue(self, *state, std::move(change), [promise](const outcome<void>& done) { answer(promise, done); });
         return promise;
       },

@@ -91,6 +91,9 @@ kj::Promise<void> reply_from_blocking_thread(const call_ptr& c, Work work) {
 /// once the operation has succeeded.
 void reply_operation(const call_ptr& c, const operation_record& record, const std::optional<place>& thing);
 
+/// Asks for an operation, unless the call is a repeat.
+kj::Promise<operation_record> ask_operation(const call_ptr& c, role whom, question<operation_record> request);
+
 /// Asks for an operation and answers with it.
 kj::Promise<void> begin(const call_ptr& c, const std::optional<place>& thing, role whom,
                         question<operation_record> request);

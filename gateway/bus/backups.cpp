@@ -3,11 +3,13 @@
 #include "actors/records/instance_records.hpp"
 #include "actors/storage/backup_files.hpp"
 #include "backends/image/image_files.hpp"
+#include "gateway/bus/binding.hpp"
 #include "gateway/bus/bytes.hpp"
 #include "gateway/bus/check.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"
 #include "gateway/views/backup_file.hpp"
+#include "gateway/views/file_events.hpp"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -30,14 +32,22 @@ public:
   }
   const place& at() const noexcept { return at_; }
   unique_fd take() {
-    if (!file_) refuse(fault::wrong_state, "The upload has already finished");
-    return unique_fd{fcntl(std::exchange(file_, nullptr)->get(), F_DUPFD_CLOEXEC, 0)};
+    if (std::exchange(is_taken_, true)) refuse(fault::wrong_state, "The upload has already finished");
+    return unique_fd{fcntl(file_->get(), F_DUPFD_CLOEXEC, 0)};
+  }
+  template <class Request>
+  kj::Promise<operation_record> begin(role whom, Request request) {
+    return begin_upload(at_, {std::move(file_)}, [at = at_, whom, request](const auto& head) mutable {
+      request.head = head;
+      return ask<operation_record>(at, whom, request);
+    });
   }
 
 private:
   place at_;
   activity::engagement engaged_;
   std::shared_ptr<const unique_fd> file_;
+  bool is_taken_ = false;
 };
 
 class instance_upload final : public bus::InstanceUpload::Server {
@@ -55,12 +65,10 @@ public:
       found.name = name_;
       found.pool = pool_;
       auto instance = backup_.at().below(name_.empty() ? found.index->name : name_);
-      return ask<operation_record>(backup_.at(), role::instances, std::move(found))
+      return backup_.begin(role::instances, std::move(found))
           .then([this, context, instance](operation_record&& record) mutable {
-            auto where = backup_.at();
-            where.names = {record.read([](auto op) { return text(op.getId()); })};
-            context.getResults().setOperation(handle_of<bus::Operation>(where));
-            context.getResults().setInstance(handle_of<bus::Instance>(instance));
+            context.getResults().setOperation(operation_handle(backup_.at(), record));
+            if (!backup_.at().head->plan) context.getResults().setInstance(handle_of<bus::Instance>(unbound(instance)));
           });
     });
   }
@@ -83,12 +91,10 @@ public:
     return on_blocking_thread(backup_.at(), read).then([this, context](import_volume_backup&& found) mutable {
       auto volume = backup_.at();
       volume.names = {found.pool, "custom", found.name};
-      return ask<operation_record>(backup_.at(), role::pools, std::move(found))
+      return backup_.begin(role::pools, std::move(found))
           .then([this, context, volume](operation_record&& record) mutable {
-            auto where = backup_.at();
-            where.names = {record.read([](auto op) { return text(op.getId()); })};
-            context.getResults().setOperation(handle_of<bus::Operation>(where));
-            context.getResults().setVolume(handle_of<bus::Volume>(volume));
+            context.getResults().setOperation(operation_handle(backup_.at(), record));
+            if (!backup_.at().head->plan) context.getResults().setVolume(handle_of<bus::Volume>(unbound(volume)));
           });
     });
   }
@@ -180,6 +186,7 @@ kj::Promise<void> export_backup(const call_ptr& c) {
   auto found =
       load<schema::BackupSpec>(c->with().db.read(), backups_table, backup_key(c->at.head->project, c->at.name(), name));
   if (!found) refuse(fault::not_found, "Backup not found");
+  tell_instance_event(c->with(), *c->at.head, c->at.name(), "instance-backup-retrieved", "/backups/" + name, {});
   return send_backup(c, found->read([](auto b) { return text(b.getFile()); }),
                      c->params<bus::Instance::ExportBackupParams>().getTo(),
                      [c](uint64_t size) { c->results<bus::Instance::ExportBackupResults>().setSize(size); });
@@ -261,6 +268,7 @@ kj::Promise<void> export_volume_backup_(const call_ptr& c) {
   auto found = load<schema::VolumeBackupSpec>(records, volume_backups_table,
                                               volume_backup_key(volume_place_at(c, records), view(params.getBackup())));
   if (!found) refuse(fault::not_found, "Backup not found");
+  tell_volume_backup_retrieved(c->with(), *c->at.head, c->at.name(0), c->at.name(2), text(params.getBackup()));
   return send_backup(c, found->read([](auto b) { return text(b.getFile()); }), params.getTo(),
                      [c](uint64_t size) { c->results<bus::Volume::ExportBackupResults>().setSize(size); });
 }

@@ -21,7 +21,7 @@ kj::Promise<void> issue_bearer_token(const call_ptr& c) {
                   [answer, issue](const outcome<void>& done) { answer(done.map([&] { return issue.token; })); });
     });
   };
-  return on_blocking_thread(c->at, work).then(commit).then([c](std::string&& token) {
+  return on_blocking_thread(c->at, work).then(kj::mv(commit)).then([c](std::string&& token) {
     reply(c, message<schema::IdentityBearerToken>::make([&](auto out) { out.setToken(token); }));
   });
 }
@@ -33,6 +33,10 @@ kj::Promise<void> revoke_bearer_token(const call_ptr& c) {
   return on_blocking_thread(c->at, work).then([c](token_issue&& issue) {
     return begin(c, std::nullopt, role::identities, std::move(issue.change));
   });
+}
+
+kj::Promise<void> refuse_second_login(const call_ptr&) {
+  refuse(fault::wrong_state, "This session has a user already; a token is for a TLS client without a certificate");
 }
 
 } // namespace troupe::on_bus

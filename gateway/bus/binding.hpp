@@ -19,4 +19,16 @@ kj::Promise<void> refuse_plan_of_run(const call_ptr& c);
 void write_binding(bus::Binding::Builder into, const header& from);
 void add_binding(header& to, bus::Binding::Reader from);
 
+bool can_be_planned(const method_facts& facts, capnp::InterfaceSchema::Method method);
+bool takes_key(const method_facts& facts, capnp::InterfaceSchema::Method method);
+/// Runs the call on this member, under its handle's binding. The repeat of a call with a key starts nothing.
+kj::Promise<void> run_once(const method_facts& method, const call_ptr& c);
+
+using upload_starter = std::function<kj::Promise<operation_record>(const std::shared_ptr<const header>&)>;
+/// The same at the end of an upload, whose files belong to the call.
+kj::Promise<operation_record> begin_upload(const place& at, std::vector<std::shared_ptr<const unique_fd>> files,
+                                           const upload_starter& start);
+/// Of an operation that has begun, or in a dry run of its plan.
+bus::Operation::Client operation_handle(const place& at, const operation_record& record);
+
 } // namespace troupe::on_bus

@@ -1,11 +1,15 @@
 #include "actors/events/subscription.hpp"
 
+#include "actors/events/durable_scope.hpp"
 #include "actors/events/event_replay.hpp"
 #include "gateway/bus/ask.hpp"
 #include "gateway/bus/mailbox.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/visible_operation.hpp"
 #include "gateway/views/event_scope.hpp"
+#include "gateway/views/event_types.hpp"
+#include "gateway/views/watch_rows.hpp"
+#include "messages/event_catalog.hpp"
 
 #include <algorithm>
 #include <variant>
@@ -30,9 +34,14 @@ void fill_cursor(bus::Cursor::Builder out, const event_cursor& from) {
 void fill_delivery(bus::Delivery::Builder out, const delivery& from) {
   using kind = delivery::kind;
   fill_cursor(out.initAt(), from.at);
+  out.setAttempt(from.attempt);
   switch (from.what) {
     case kind::snapshot:
       return from.event.read([&](auto event) { out.setSnapshot(event); });
+    case kind::changed:
+      return from.event.read([&](auto event) { out.setChanged(event); });
+    case kind::removed:
+      return from.event.read([&](auto event) { out.setRemoved(event); });
     case kind::marker:
       return out.setMarker();
     case kind::event:
@@ -59,6 +68,8 @@ void fill_durable(bus::EventStream::Durable::Builder out, const durable_facts& f
   out.setOwner(from.owner);
   out.setConnected(from.connected);
   out.setLag(from.lag);
+  out.setWorkers(from.workers);
+  out.setUnacknowledged(from.unacknowledged);
   out.setLocation(from.location);
 }
 
@@ -76,6 +87,16 @@ public:
   }
   kj::Promise<void> acknowledge(AcknowledgeContext context) override {
     from_->acknowledge(context.getParams().getSeq());
+    return kj::READY_NOW;
+  }
+  kj::Promise<void> complete(CompleteContext context) override {
+    std::vector<uint64_t> seqs;
+    for (auto seq : context.getParams().getSeqs()) seqs.push_back(seq);
+    from_->complete(std::move(seqs));
+    return kj::READY_NOW;
+  }
+  kj::Promise<void> retry(RetryContext context) override {
+    from_->retry(context.getParams().getSeq(), context.getParams().getDelayMs());
     return kj::READY_NOW;
   }
   kj::Promise<void> close(CloseContext) override {
@@ -140,23 +161,34 @@ kj::Promise<bus::Subscription::Client> open(const call_ptr& c, open_subscription
       });
 }
 
+/// The handle comes from Bus.events.
+bool is_of_all_projects(const call_ptr& c) { return !c->at.names.empty(); }
+
 // A project's stream tells of that project and of what concerns the whole server ("_").
-std::vector<std::string> subjects_of(const call_ptr& c, bus::EventStream::SubscribeParams::Reader params) {
-  auto& project = c->at.head->project;
-  auto subjects = to_vector(params.getFilter().getSubjects());
-  if (subjects.empty()) subjects = usual_subjects(c->at.head->who, project);
+std::vector<std::string> subjects_of(const call_ptr& c, std::vector<std::string> subjects, bool is_durable) {
+  const auto& head = *c->at.head;
+  bool is_tenants = is_durable && !uses_full_durable_names(head.who);
+  if (is_tenants && is_of_all_projects(c))
+    refuse(fault::forbidden, "Your durable subscriptions belong to a project; use Project.events");
+  if (subjects.empty() && !is_tenants)
+    subjects =
+        is_of_all_projects(c) ? all_subjects_of(head.who, c->with().db.read()) : usual_subjects(head.who, head.project);
   for (auto& subject : subjects)
-    if (!subject.starts_with(project + ".") && !subject.starts_with("_."))
-      refuse(fault::forbidden, "This stream carries only the subjects \"" + project + ".>\" and \"_.>\"");
-  value_of(judge_event_scope(c->at.head->who, params.getDurable().size() > 0, subjects));
+    if (!is_of_all_projects(c) && !subject.starts_with(head.project + ".") && !subject.starts_with("_."))
+      refuse(fault::forbidden, "This stream carries only the subjects \"" + head.project + ".>\" and \"_.>\"");
+  value_of(judge_event_scope(head.who, is_durable, subjects));
   return subjects;
 }
 
-open_subscription request_of(const call_ptr& c, bus::EventStream::SubscribeParams::Reader params) {
+event_filter filter_of(const call_ptr& c, bus::EventStream::Filter::Reader filter, bool is_durable) {
+  return {subjects_of(c, to_vector(filter.getSubjects()), is_durable), to_vector(filter.getTypes()),
+          filter.getLeastLevel(), text(filter.getOperation()), text(filter.getPrincipal())};
+}
+
+template <class Params>
+open_subscription request_of(const call_ptr& c, Params params) {
   open_subscription out;
-  auto filter = params.getFilter();
-  out.filter = {subjects_of(c, params), to_vector(filter.getTypes()), filter.getLeastLevel(),
-                text(filter.getOperation()), text(filter.getPrincipal())};
+  out.filter = filter_of(c, params.getFilter(), params.getDurable().size() > 0);
   auto start = params.getStart();
   using which = bus::EventStream::Start::Which;
   if (start.which() == which::BEGINNING) out.start = start_at::beginning;
@@ -171,14 +203,75 @@ open_subscription request_of(const call_ptr& c, bus::EventStream::SubscribeParam
   return out;
 }
 
+template <class Results>
+kj::Promise<void> reply_subscription(const call_ptr& c, open_subscription request, bus::EventSink::Client to,
+                                     uint32_t credits) {
+  request.render = watch_rows(c->with());
+  return open(c, request, kj::mv(to), credits).then([c, request](bus::Subscription::Client&& made) {
+    auto warnings = filter_warnings(request);
+    fill(c->results<Results>().initWarnings(count(warnings)), warnings);
+    c->results<Results>().setSubscription(kj::mv(made));
+  });
+}
+
+// Each portion takes a turn of its own on a thread.
+kj::Promise<void> continue_search(const call_ptr& c, const std::shared_ptr<history_search>& search) {
+  auto portion = [&db = c->with().db, search]() -> outcome<bool> { return search->go_on(db.read()); };
+  return on_blocking_thread(c->at, portion).then([c, search](bool has_more) -> kj::Promise<void> {
+    if (has_more) return continue_search(c, search);
+    auto list = c->results<bus::EventStream::SearchResults>().initEvents(search->found().size());
+    for (unsigned i = 0; i < list.size(); ++i)
+      as_seen_by(c->at.head->who, search->found()[i]).read([&](auto event) { list.setWithCaveats(i, event); });
+    return kj::READY_NOW;
+  });
+}
+
 } // namespace
+
+kj::Promise<void> get_all_events(const call_ptr& c) {
+  c->at.names = {"*"};
+  return navigate(c);
+}
 
 kj::Promise<void> subscribe_to_events(const call_ptr& c) {
   auto params = c->params<bus::EventStream::SubscribeParams>();
-  return open(c, request_of(c, params), params.getTo(), params.getCredits())
-      .then([c](bus::Subscription::Client&& made) {
-        c->results<bus::EventStream::SubscribeResults>().setSubscription(kj::mv(made));
-      });
+  return reply_subscription<bus::EventStream::SubscribeResults>(c, request_of(c, params), params.getTo(),
+                                                                params.getCredits());
+}
+
+kj::Promise<void> watch_resources(const call_ptr& c) {
+  auto params = c->params<bus::EventStream::WatchParams>();
+  open_subscription request;
+  request.filter.subjects = subjects_of(c, to_vector(params.getSubjects()), false);
+  request.watch = true;
+  return reply_subscription<bus::EventStream::WatchResults>(c, request, params.getTo(), params.getCredits());
+}
+
+kj::Promise<void> join_workers(const call_ptr& c) {
+  auto params = c->params<bus::EventStream::WorkParams>();
+  auto request = request_of(c, params);
+  request.worker = worker_options{params.getPrefetch(), params.getAckTimeoutMs()};
+  return reply_subscription<bus::EventStream::WorkResults>(c, request, params.getTo(), 1);
+}
+
+kj::Promise<void> search_events(const call_ptr& c) {
+  auto params = c->params<bus::EventStream::SearchParams>();
+  if (params.getLimit() > history_max) refuse(fault::invalid, "\"limit\" must be between 1 and 10000");
+  auto filter = filter_of(c, params.getFilter(), false);
+  history_query query{value_of(event_matcher::parse(filter)).for_reader(c->at.head->who)};
+  query.before = params.getBefore();
+  query.count_max = params.getLimit() == 0 ? history_shown : params.getLimit();
+  if (params.getAfter() >= 0) query.after = params.getAfter();
+  if (params.getUntil() != 0) query.until = params.getUntil();
+  auto warnings = unmatchable_subjects(filter.subjects);
+  fill(c->results<bus::EventStream::SearchResults>().initWarnings(count(warnings)), warnings);
+  c->ends_with_caller = true;
+  return continue_search(c, std::make_shared<history_search>(std::move(query)));
+}
+
+kj::Promise<void> list_event_types(const call_ptr& c) {
+  reply(c, with_items<bus::Bus::EventTypesResults>(shown_event_types()));
+  return kj::READY_NOW;
 }
 
 kj::Promise<void> follow_operation(const call_ptr& c) {
@@ -223,7 +316,7 @@ kj::Promise<void> list_history(const call_ptr& c) {
 }
 
 kj::Promise<void> list_durables_(const call_ptr& c) {
-  return ask<durable_list>(c->at, role::events, list_durables{}).then([c](durable_list&& found) {
+  return ask<durable_list>(c->at, role::events, list_durables{c->at.head}).then([c](durable_list&& found) {
     auto items = c->results<bus::EventStream::DurablesResults>().initItems(static_cast<unsigned>(found.size()));
     for (unsigned i = 0; i < found.size(); ++i) fill_durable(items[i], found[i]);
   });
@@ -231,7 +324,7 @@ kj::Promise<void> list_durables_(const call_ptr& c) {
 
 kj::Promise<void> delete_durable_(const call_ptr& c) {
   return ask<void>(c->at, role::events,
-                   delete_durable{text(c->params<bus::EventStream::DeleteDurableParams>().getName())});
+                   delete_durable{text(c->params<bus::EventStream::DeleteDurableParams>().getName()), c->at.head});
 }
 
 } // namespace troupe::on_bus

@@ -55,11 +55,6 @@ kj::Promise<void> call_at(const call_ptr& c, member_id whom) {
       [c](capnp::Response<capnp::DynamicStruct>&& got) { pass_fields(got, c->context.getResults()); }, kj::mv(failed));
 }
 
-kj::Promise<void> run_here(const method_facts& method, const call_ptr& c) {
-  check_binding(method, *c);
-  return method.run(c);
-}
-
 kj::Promise<void> run_where_it_belongs(const method_facts& method, const call_ptr& c, bool is_caught_up) {
   auto records = c->with().db.read();
   auto names = c->at.names;
@@ -70,6 +65,8 @@ kj::Promise<void> run_where_it_belongs(const method_facts& method, const call_pt
   asked.measures =
       true; // the end of an operation is heard from its member, maybe before that has reported the new state
   if (method.name == "Operation.follow") asked.pattern = "/1.0/operations/{id}"; // the route is that of events
+  if (method.name == "EventStream.work")
+    route_to_workers(c->with(), records, asked, text(c->params<bus::EventStream::WorkParams>().getDurable()));
   if (method.name == "Instances.create" || method.name == "Pool.createVolume" || method.name == "Images.publish")
     asked.body = [&] {
       std::string out;
@@ -81,7 +78,7 @@ kj::Promise<void> run_where_it_belongs(const method_facts& method, const call_pt
       return run_where_it_belongs(method, c, true);
     });
   auto whom = value_of(destination_of(c->with(), records, asked));
-  return whom == own_member(records) ? run_here(method, c) : call_at(c, whom);
+  return whom == own_member(records) ? run_once(method, c) : call_at(c, whom);
 }
 
 // Such a handle would go with the member that gave it.
@@ -129,7 +126,7 @@ private:
 kj::Promise<void> run_in_cluster(const method_facts& method, const call_ptr& c) {
   bool is_sent_here = std::exchange(c->at.is_sent_here, false); // the handles that it gives find their own way
   bool stays = is_sent_here || !method.same_as || is_same_everywhere(method) || c->with().cluster->now().self == 0;
-  return stays ? run_here(method, c) : run_where_it_belongs(method, c, false);
+  return stays ? run_once(method, c) : run_where_it_belongs(method, c, false);
 }
 
 capnp::Capability::Client member_root(const session_ptr& of) { return kj::heap<member_bus>(of); }

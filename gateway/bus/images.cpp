@@ -5,10 +5,13 @@
 #include "actors/records/image_records.hpp"
 #include "actors/storage/disk_room.hpp"
 #include "actors/storage/image_replicas.hpp"
+#include "gateway/bus/binding.hpp"
 #include "gateway/bus/bytes.hpp"
 #include "gateway/bus/check.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"
+#include "gateway/rest/image_seal.hpp"
+#include "gateway/views/file_events.hpp"
 #include "messages/json_text.hpp"
 
 #include <fcntl.h>
@@ -92,15 +95,17 @@ public:
     struct stat info {};
     if (fstat(metadata_->get(), &info) != 0 || info.st_size == 0) refuse(fault::invalid, "The image is missing");
     bool split = fstat(rootfs_->get(), &info) == 0 && info.st_size > 0;
-    request_.upload->metadata = duplicate(std::exchange(metadata_, nullptr));
+    request_.upload->metadata = duplicate(metadata_);
     if (split) request_.upload->rootfs = duplicate(rootfs_);
-    rootfs_ = nullptr;
-    return ask<operation_record>(at_, role::images, request_).then([this, context](operation_record&& record) mutable {
-      auto where = at_;
-      where.names = {id_of(record)};
-      context.getResults().setOperation(handle_of<bus::Operation>(where));
-      context.getResults().setImage(image_made_by(at_, where.name()));
-    });
+    auto start = [this](const auto& head) {
+      request_.head = head;
+      return ask<operation_record>(at_, role::images, request_);
+    };
+    return begin_upload(at_, {std::move(metadata_), std::move(rootfs_)}, start)
+        .then([this, context](operation_record&& record) mutable {
+          context.getResults().setOperation(operation_handle(at_, record));
+          if (!at_.head->plan) context.getResults().setImage(image_made_by(unbound(at_), id_of(record)));
+        });
   }
 
 private:
@@ -154,12 +159,10 @@ namespace {
 
 template <class Results, class Request>
 kj::Promise<void> begin_image(const call_ptr& c, Request request) {
-  return ask<operation_record>(c->at, role::images, std::move(request)).then([c](operation_record&& record) {
-    auto where = c->at;
-    where.names = {id_of(record)};
+  return ask_operation(c, role::images, std::move(request)).then([c](operation_record&& record) {
     auto results = c->results<Results>();
-    results.setOperation(handle_of<bus::Operation>(where));
-    results.setImage(image_made_by(c->at, where.name()));
+    results.setOperation(operation_handle(c->at, record));
+    if (!c->at.head->plan) results.setImage(image_made_by(unbound(c->at), id_of(record)));
   });
 }
 
@@ -212,6 +215,7 @@ kj::Promise<void> export_image(const call_ptr& c) {
   auto [fingerprint, split] = image_of(c, c->with().db.read()).read([](schema::ImageSpec::Reader i) {
     return std::pair{text(i.getFingerprint()), i.getSplit()};
   });
+  tell_image_event(c->with(), *c->at.head, fingerprint, "image-retrieved");
   using files = std::shared_ptr<std::vector<unique_fd>>;
   auto open_all = [&with = c->with(), fingerprint = fingerprint, split = split]() -> outcome<files> {
     if (auto here = fetch_from_members(with, fingerprint); !here) return tl::unexpected{here.error()};
@@ -279,6 +283,13 @@ kj::Promise<void> rename_alias(const call_ptr& c) {
 
 kj::Promise<void> delete_alias(const call_ptr& c) {
   return change(c, std::nullopt, {alias_verb::remove, nullptr, c->at.name()});
+}
+
+kj::Promise<void> issue_image_secret(const call_ptr& c) {
+  auto fingerprint = value_of(full_fingerprint(c->with().db.read(), c->at.head->project, c->at.name()));
+  tell_image_event(c->with(), *c->at.head, fingerprint, "image-secret-created");
+  c->results<bus::Image::SecretResults>().setSecret(make_image_secret(c->at.project(), fingerprint));
+  return kj::READY_NOW;
 }
 
 } // namespace troupe::on_bus

@@ -31,6 +31,7 @@ void fill_instance(bus::InstanceView::Builder out, const snapshot& records, sche
     out.setStatusCode(words.code);
     out.setLastUsedAt(status.getLastUsedAt());
     if (status.hasStartError()) out.setStartError(status.getStartError());
+    out.setConditions(status.getConditions());
   });
   auto effective = expand(records, spec);
   fill(out.initExpandedConfig(static_cast<unsigned>(effective.config.size())), effective.config);

@@ -8,10 +8,11 @@ namespace {
 
 // Of all projects, or of the host: that of no single one.
 std::string project_for(const method_facts& method, const place& at) {
-  bool of_none =
-      has_word("Bus.allInstances Bus.resources Bus.apply Bus.planApply Bus.exportDocument Bus.revert "
-               "Bus.planRevert Bus.ids Bus.trash Bus.documents Bus.document Bus.releaseDocument Bus.revertDocument",
-               method.name);
+  bool of_none = has_word(
+      "Bus.events Bus.listAll Bus.allInstances Bus.resources Bus.apply Bus.planApply Bus.exportDocument Bus.revert "
+      "Bus.planRevert Bus.ids Bus.trash Bus.documents Bus.document Bus.releaseDocument Bus.revertDocument",
+      method.name);
+  of_none |= method.name.starts_with("EventStream.") && !at.names.empty(); // see Bus.events
   return of_none ? std::string{} : at.project();
 }
 

@@ -71,6 +71,7 @@ kj::Promise<void> list_backup_statuses(const call_ptr& c);
 kj::Promise<void> view_host_usage(const call_ptr& c);
 kj::Promise<void> view_instance_usage(const call_ptr& c);
 // bearer_identities.cpp
+kj::Promise<void> refuse_second_login(const call_ptr& c);
 kj::Promise<void> create_bearer(const call_ptr& c);
 kj::Promise<void> issue_bearer_token(const call_ptr& c);
 kj::Promise<void> revoke_bearer_token(const call_ptr& c);
@@ -122,6 +123,8 @@ kj::Promise<void> update_member_group(const call_ptr& c);
 kj::Promise<void> rename_member_group(const call_ptr& c);
 kj::Promise<void> delete_member_group(const call_ptr& c);
 // sinks.cpp
+kj::Promise<void> resend_dead_letters(const call_ptr& c);
+kj::Promise<void> test_sink(const call_ptr& c);
 kj::Promise<void> view_sink_state(const call_ptr& c);
 kj::Promise<void> list_dead_letters(const call_ptr& c);
 kj::Promise<void> forget_dead_letters(const call_ptr& c);
@@ -162,7 +165,19 @@ kj::Promise<void> list_operations(const call_ptr& c);
 kj::Promise<void> view_operation(const call_ptr& c);
 kj::Promise<void> wait_operation(const call_ptr& c);
 kj::Promise<void> cancel_operation(const call_ptr& c);
+// catalogs.cpp
+kj::Promise<void> view_configuration_keys(const call_ptr& c);
+kj::Promise<void> view_resource_kinds(const call_ptr& c);
+kj::Promise<void> list_of_all_projects(const call_ptr& c);
+kj::Promise<void> view_figures(const call_ptr& c);
+kj::Promise<void> list_network_allocations(const call_ptr& c);
+kj::Promise<void> list_image_catalog(const call_ptr& c);
 // events.cpp
+kj::Promise<void> get_all_events(const call_ptr& c);
+kj::Promise<void> watch_resources(const call_ptr& c);
+kj::Promise<void> join_workers(const call_ptr& c);
+kj::Promise<void> search_events(const call_ptr& c);
+kj::Promise<void> list_event_types(const call_ptr& c);
 kj::Promise<void> subscribe_to_events(const call_ptr& c);
 kj::Promise<void> follow_operation(const call_ptr& c);
 kj::Promise<void> list_history(const call_ptr& c);
@@ -246,6 +261,7 @@ kj::Promise<void> make_directory(const call_ptr& c);
 kj::Promise<void> make_link(const call_ptr& c);
 kj::Promise<void> remove_file(const call_ptr& c);
 // images.cpp
+kj::Promise<void> issue_image_secret(const call_ptr& c);
 kj::Promise<void> list_images(const call_ptr& c);
 kj::Promise<void> import_image_(const call_ptr& c);
 kj::Promise<void> publish_instance(const call_ptr& c);

@@ -23,9 +23,9 @@ sending sending_in(const call_ptr& c, bus::Instance::SendParams::Reader params) 
 
 kj::Promise<void> begin_sending(const call_ptr& c, const sending& what) {
   auto out = std::make_shared<outgoing>(value_of(gather(c->with(), what)));
-  return ask<operation_record>(c->at, role::operations, operation_of(c->with(), c->at.head, what))
+  return ask_operation(c, role::operations, operation_of(c->with(), c->at.head, what))
       .then([c, what, out](operation_record&& record) {
-        tell_secrets<bus::Sending>(c, send(c->at.of->context, c->at.head->who, record, what, *out));
+        if (!c->repeats) tell_secrets<bus::Sending>(c, send(c->at.of->context, c->at.head->who, record, what, *out));
         reply_operation(c, record, std::nullopt);
       });
 }
@@ -35,9 +35,10 @@ kj::Promise<void> begin_sending(const call_ptr& c, const sending& what) {
 kj::Promise<void> receive_instance(const call_ptr& c) {
   auto post = copy_of<schema::CreateInstance>(c->params<schema::CreateInstance>());
   auto sender = value_of(post.read([](auto p) { return sender_of(p); }));
-  return ask<operation_record>(c->at, role::instances, envelope<schema::CreateInstance>{post, c->at.head})
+  return ask_operation(c, role::instances, envelope<schema::CreateInstance>{post, c->at.head})
       .then([c, sender](operation_record&& record) {
-        tell_secrets<bus::InstanceChange>(c, receive(c->at.of->context, c->at.head->who, record, sender));
+        if (!c->repeats && !c->at.head->plan)
+          tell_secrets<bus::InstanceChange>(c, receive(c->at.of->context, c->at.head->who, record, sender));
         reply_operation(c, record, c->at.below(text(c->params<schema::CreateInstance>().getName())));
       });
 }
@@ -49,9 +50,10 @@ kj::Promise<void> send_instance(const call_ptr& c) {
 kj::Promise<void> receive_volume(const call_ptr& c, const place& made) {
   auto post = copy_of<schema::VolumesPost>(c->params<schema::VolumesPost>());
   auto sender = value_of(post.read([](auto p) { return sender_of(p); }));
-  return ask<operation_record>(c->at, role::pools, create_volume{c->at.name(), {post, c->at.head}})
+  return ask_operation(c, role::pools, create_volume{c->at.name(), {post, c->at.head}})
       .then([c, sender, made](operation_record&& record) {
-        tell_secrets<bus::Pool::CreateVolumeResults>(c, receive(c->at.of->context, c->at.head->who, record, sender));
+        if (!c->repeats && !c->at.head->plan)
+          tell_secrets<bus::Pool::CreateVolumeResults>(c, receive(c->at.of->context, c->at.head->who, record, sender));
         reply_operation(c, record, made);
       });
 }

@@ -79,9 +79,14 @@ void reply_operation(const call_ptr& c, const operation_record& record, const st
   }
 }
 
+kj::Promise<operation_record> ask_operation(const call_ptr& c, role whom, question<operation_record> request) {
+  return c->repeats ? kj::Promise<operation_record>{*c->repeats}
+                    : ask<operation_record>(c->at, whom, std::move(request));
+}
+
 kj::Promise<void> begin(const call_ptr& c, const std::optional<place>& thing, role whom,
                         question<operation_record> request) {
-  return ask<operation_record>(c->at, whom, std::move(request)).then([c, thing](operation_record&& record) {
+  return ask_operation(c, whom, std::move(request)).then([c, thing](operation_record&& record) {
     reply_operation(c, record, thing);
   });
 }

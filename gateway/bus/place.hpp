@@ -65,6 +65,7 @@ struct call {
   capnp::InterfaceSchema::Method method;
   capnp::CallContext<capnp::DynamicStruct, capnp::DynamicStruct> context;
   bool ends_with_caller = false; // set before the handler returns: nobody needs it once the caller has gone
+  std::optional<message<schema::Operation>> repeats = {}; // what an earlier call with the same key has begun
 
   template <class Params>
   typename Params::Reader params() {

@@ -46,4 +46,12 @@ kj::Promise<void> forget_dead_letters(const call_ptr& c) {
   return begin(c, std::nullopt, role::sinks, delete_dead_letters{c->at.head, c->at.name()});
 }
 
+kj::Promise<void> resend_dead_letters(const call_ptr& c) {
+  return begin(c, std::nullopt, role::sinks, run_sink_task{c->at.head, c->at.name(), run_sink_task::kind::resend});
+}
+
+kj::Promise<void> test_sink(const call_ptr& c) {
+  return begin(c, std::nullopt, role::sinks, run_sink_task{c->at.head, c->at.name(), run_sink_task::kind::test});
+}
+
 } // namespace troupe::on_bus

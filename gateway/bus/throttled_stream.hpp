@@ -14,6 +14,8 @@ public:
       : inner_{kj::mv(inner)}, may_read_{std::move(may_read)} {}
 
   kj::Promise<size_t> tryRead(void* buffer, size_t least, size_t size) override {
+    if (reads_ >= reads_max_ || (reads_max_ != UINT64_MAX && least > untrusted_bytes_max))
+      return KJ_EXCEPTION(DISCONNECTED, "Too much data before the login");
     if (!may_read_()) {
       auto way = kj::newPromiseAndFulfiller<void>();
       allowed_ = kj::mv(way.fulfiller);
@@ -37,6 +39,9 @@ public:
     inner_->setsockopt(level, option, value, length);
   }
 
+  /// An untrusted client may send only a few small messages.
+  void set_trusted(bool is_trusted) { reads_max_ = is_trusted ? UINT64_MAX : 256; }
+
   /// `may_read` may have changed its mind. Looked at soon, and once more when all that is under way has settled: the
   /// sender takes a message off its count only after its write has ended.
   void look_again() {
@@ -50,6 +55,7 @@ public:
 
 private:
   static constexpr unsigned reads_per_turn = 2; // a message takes two
+  static constexpr size_t untrusted_bytes_max = 16 << 10;
 
   kj::Promise<void> after(kj::Promise<void> written) {
     return written.then([this] { look_again(); });
@@ -62,7 +68,7 @@ private:
 
   kj::Own<kj::AsyncIoStream> inner_;
   std::function<bool()> may_read_;
-  unsigned reads_ = 0;
+  uint64_t reads_ = 0, reads_max_ = UINT64_MAX;
   kj::Own<kj::PromiseFulfiller<void>> allowed_;
   kj::Promise<void> look_ = nullptr;
 };

@@ -1,6 +1,8 @@
 #include "gateway/cluster/destination.hpp"
 
 #include "actors/cluster/placement_records.hpp"
+#include "actors/events/durable_scope.hpp"
+#include "actors/events/worker_groups.hpp"
 #include "actors/jobs/job_status.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/job_kinds.hpp"
@@ -308,6 +310,13 @@ outcome<member_id> destination_of_copy(const snapshot& records, const header& he
   auto all = placer{records}.place(head.who, wish);
   if (all && std::ranges::count(all->nearest_to_rules(), own_member(records)) > 0) return 0;
   return all.and_then(&placement_result::chosen).map([](const member_facts& one) { return one.id; });
+}
+
+void route_to_workers(const services& with, const snapshot& records, routed_request& request,
+                      const std::string& durable) {
+  if (!all_members_have_format(records, automation_format)) return; // this member refuses it
+  request.pattern = "/1.0/events/subscriptions";
+  request.target = member_for_workers(with, records, full_durable_name(request.head, durable));
 }
 
 } // namespace troupe

@@ -27,4 +27,8 @@ bool needs_latest_records(const snapshot& records, const routed_request& request
 outcome<member_id> destination_of_copy(const snapshot& records, const header& head, schema::CreateInstance::Reader post,
                                        const std::string& target);
 
+/// Directs the request of a worker to the member at which the workers of that subscription meet.
+void route_to_workers(const services& with, const snapshot& records, routed_request& request,
+                      const std::string& durable);
+
 } // namespace troupe

@@ -3,6 +3,7 @@
 #include "gateway/rest/backup_download.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
+#include "gateway/views/file_events.hpp"
 #include "gateway/views/json_lists.hpp"
 
 namespace troupe {
@@ -68,9 +69,11 @@ void delete_backup(const rest_request& from) {
 }
 
 void export_backup(const rest_request& from) {
-  if (auto found = find_backup(from))
-    send_backup(from, found->read([](auto b) { return text(b.getFile()); }),
-                from.parameter(0) + "-" + from.parameter(1));
+  auto found = find_backup(from);
+  if (!found) return;
+  tell_instance_event(from.with(), *from.head, from.parameter(0), "instance-backup-retrieved",
+                      "/backups/" + from.parameter(1), {});
+  send_backup(from, found->read([](auto b) { return text(b.getFile()); }), from.parameter(0) + "-" + from.parameter(1));
 }
 
 } // namespace troupe

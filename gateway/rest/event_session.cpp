@@ -60,15 +60,23 @@ std::string with_cursor(std::string frame, const event_cursor& at) {
   return frame + '}';
 }
 
-std::string row_frame(schema::Event::Reader row) {
-  auto out = frame("snapshot");
+std::string row_frame(std::string_view type, schema::Event::Reader row) {
+  auto out = frame(type);
   for (auto& [name, value] :
-       {std::pair{"kind", row.getKind()}, std::pair{"project", row.getProject()}, std::pair{"name", row.getEntity()}}) {
+       {std::pair{"kind", row.getKind()}, std::pair{"project", row.getProject()}, std::pair{"name", row.getEntity()},
+        std::pair{"url", row.getSource()}, std::pair{"resource_id", row.getResourceId()},
+        std::pair{"parent_id", row.getParentId()}}) {
     write_json_name(out, name);
     write_json_string(out, {value.begin(), value.size()});
   }
+  write_json_name(out, "resource_version");
+  out += std::to_string(row.getResourceVersion());
   write_json_name(out, "metadata");
   return out.append(row.getMetadata().begin(), row.getMetadata().size()) + '}';
+}
+
+std::string with_attempt(std::string frame, const delivery& what) {
+  return what.attempt == 0 ? frame : frame.insert(frame.size() - 1, ",\"attempt\":" + std::to_string(what.attempt));
 }
 
 std::string gap_frame(const delivery& gap) {
@@ -96,7 +104,9 @@ void event_session::begin(std::shared_ptr<websocket> socket, const subscription_
   socket_ = socket;
   events_ = events;
   auto self = shared_from_this();
-  socket->on_message([self](const std::string& text, bool) { self->hear(text); });
+  socket->on_message([self](const std::string& text, bool) {
+    if (auto good = self->hear(text); !good) self->ended(good.error());
+  });
   socket->on_drain([self] { self->top_up(1); });
   socket->on_close([events] { events->close(); });
   if (position_) send(dump_json(nlohmann::json{{"type", "position"}, {"position", *position_}}));
@@ -110,18 +120,27 @@ void event_session::deliver(const delivery& what) {
   auto shows_changes = [&](schema::Event::Reader e) {
     return e.hasChanges() && may_see_changes(*reader_of_changes_, e);
   };
-  if (what.what == kind::event && reader_of_changes_ && what.event.read(shows_changes))
-    send(what.event.read([&](schema::Event::Reader e) { return event_json(e, to_string(what.at), true); }));
+  bool has_changes = what.what == kind::event && reader_of_changes_ && what.event.read(shows_changes);
+  const auto* row_type = what.what == kind::snapshot ? "snapshot" : what.what == kind::changed ? "changed" : "removed";
+  if (what.what == kind::event && (has_changes || what.attempt > 0))
+    send(with_attempt(what.event.read([&](auto e) { return event_json(e, to_string(what.at), has_changes); }), what));
   else if (what.what == kind::event)
     send(texts().of(what, cursors));
   else if (what.what == kind::gap)
-    send(cursors ? gap_frame(what) : gap_warning(what));
-  else if (cursors && what.what == kind::snapshot)
-    send(what.event.read(row_frame));
+    send(cursors ? with_attempt(gap_frame(what), what) : gap_warning(what));
+  else if (cursors && (what.what == kind::marker || what.what == kind::bookmark))
+    send(position_frame(what));
   else if (cursors)
-    send(with_cursor(frame(what.what == kind::marker ? "marker" : "bookmark"), what.at));
+    send(what.event.read([&](auto row) { return row_frame(row_type, row); }));
   auto socket = socket_.lock();
   if (socket && socket->queued_bytes() < websocket::low_water_bytes) top_up(window / 2);
+}
+
+// The marker of a watch has no cursor.
+std::string event_session::position_frame(const delivery& what) {
+  auto out = frame(what.what == delivery::kind::marker ? "marker" : "bookmark");
+  if (!warnings_.empty()) out += ",\"warnings\":" + dump_json(std::exchange(warnings_, {}));
+  return what.at.epoch == 0 ? out + '}' : with_cursor(std::move(out), what.at);
 }
 
 void event_session::top_up(uint32_t least) {
@@ -148,15 +167,26 @@ void event_session::ended(const error& why) {
   socket->close(why.code == fault::busy ? try_again : policy_violation);
 }
 
-// {"ack": "epoch:member:seq"}: everything up to there is done. An LXD client may say what it likes.
-void event_session::hear(const std::string& text) {
-  if (speaks_ == dialect::lxd) return;
+// An LXD client may say what it likes.
+outcome<void> event_session::hear(const std::string& text) {
+  auto events = events_.lock();
+  if (speaks_ == dialect::lxd || !events) return {};
   auto said = try_parse_json(text);
-  if (!said.is_object() || said.size() != 1 || !said.contains("ack") || !said["ack"].is_string())
-    return ended({fault::invalid, "The only supported message is {\"ack\": \"EPOCH:MEMBER:SEQ\"}"});
-  auto cursor = parse_event_cursor(said["ack"].get<std::string>());
-  if (!cursor) return ended(cursor.error());
-  if (auto events = events_.lock()) events->acknowledge(cursor->seq);
+  bool retries = said.contains("retry"), delays = retries && said.contains("delay");
+  const auto* verb = retries ? "retry" : "ack";
+  if (!said.is_object() || said.size() != (delays ? 2 : 1) || !said[verb].is_string())
+    return fail(fault::invalid, R"(The only supported message is {"ack": "EPOCH:MEMBER:SEQ"}, and for a worker )"
+                                R"({"retry": CURSOR, "delay": SECONDS})");
+  auto cursor = TRY(parse_event_cursor(said[verb].get<std::string>()));
+  auto delay = TRY(delays ? milliseconds_of(said["delay"], "delay") : outcome<uint32_t>{0});
+  retries ? events->retry(cursor.seq, delay) : events->acknowledge(cursor.seq);
+  return {};
+}
+
+outcome<uint32_t> milliseconds_of(const nlohmann::json& seconds, const std::string& name) {
+  if (!seconds.is_number() || seconds < 0 || seconds > 86'400)
+    return fail(fault::invalid, '"' + name + "\" must be a number of seconds up to 86400");
+  return static_cast<uint32_t>(seconds.get<double>() * 1000);
 }
 
 } // namespace troupe

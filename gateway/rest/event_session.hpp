@@ -2,6 +2,7 @@
 
 #include "actors/events/subscription.hpp"
 #include "gateway/http/http_server.hpp"
+#include "messages/json_text.hpp"
 
 #include <atomic>
 #include <memory>
@@ -23,6 +24,8 @@ public:
   /// Adds the old and new values that this client may see. Before the first delivery.
   void show_changes_to(principal who) { reader_of_changes_ = std::move(who); }
 
+  /// They go into the first bookmark or marker, which clients of any release accept. Before the first delivery.
+  void report(std::vector<std::string> warnings) { warnings_ = std::move(warnings); }
   /// For open_subscription. Any thread; one call at a time.
   void deliver(const delivery& what);
   void ended(const error& why);
@@ -34,14 +37,19 @@ private:
   void send(std::string text);
   void send(std::shared_ptr<const std::string> text);
   void top_up(uint32_t least);
-  void hear(const std::string& text);
+  outcome<void> hear(const std::string& text);
+  std::string position_frame(const delivery& what);
 
   dialect speaks_;
   const std::optional<std::string> position_;
   std::optional<principal> reader_of_changes_;
+  std::vector<std::string> warnings_;
   std::weak_ptr<websocket> socket_;
   std::weak_ptr<subscription> events_;
   std::atomic<uint32_t> owed_{0}; // credits used and not granted again
 };
+
+/// Of a number of seconds, up to one day. `name`: for the error.
+outcome<uint32_t> milliseconds_of(const nlohmann::json& seconds, const std::string& name);
 
 } // namespace troupe

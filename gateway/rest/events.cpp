@@ -1,3 +1,4 @@
+#include "actors/events/durable_scope.hpp"
 #include "actors/events/event_history.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "gateway/rest/cluster/position_parameter.hpp"
@@ -6,7 +7,11 @@
 #include "gateway/rest/routes.hpp"
 #include "gateway/streams/socket_guard.hpp"
 #include "gateway/views/event_scope.hpp"
+#include "gateway/views/event_types.hpp"
 #include "gateway/views/json_lists.hpp"
+#include "gateway/views/watch_rows.hpp"
+#include "messages/config_key.hpp"
+#include "messages/event_catalog.hpp"
 #include "messages/json_text.hpp"
 #include "messages/time.hpp"
 #include "runtime/base/text.hpp"
@@ -24,8 +29,8 @@ constexpr std::string_view level_names[] = {"debug", "info", "warning", "error"}
 constexpr uint64_t history_shown = 100, history_max = 10'000;
 
 // What stock clients do not send: with any of these, frames carry cursors.
-constexpr std::string_view own_parameters[] = {"since", "filter",    "snapshot",  "durable",  "cursors",
-                                               "level", "operation", "principal", "position", "changes"};
+constexpr std::string_view own_parameters[] = {"since",     "filter",    "snapshot", "durable", "cursors", "level",
+                                               "operation", "principal", "position", "changes", "watch"};
 
 std::string parameter(const rest_request& from, std::string_view name) {
   return std::string{from.http->parameter(name)};
@@ -47,6 +52,8 @@ outcome<std::vector<std::string>> subjects_of(const rest_request& from, bool dur
   auto project = parameter(from, "project");
   if (all && !project.empty()) return fail(fault::invalid, "\"all-projects\" excludes \"project\"");
   auto subjects = words_of_list(parameter(from, "filter"));
+  if (durable && !all && !uses_full_durable_names(from.head->who))
+    return subjects; // the subscription is that project's
   if ((durable || !subjects.empty()) && (all || !project.empty()))
     return fail(fault::invalid, "\"filter\" and \"durable\" exclude \"project\": it is the first part of a subject");
   if (all) return all_subjects_of(from.head->who, from.with().db.read());
@@ -73,6 +80,24 @@ outcome<event_filter> filter_of(const rest_request& from, bool durable) {
   return filter_within(from, std::move(*subjects));
 }
 
+outcome<uint64_t> number_of(const rest_request& from, std::string_view name, uint64_t fallback) {
+  auto text = from.http->parameter(name);
+  if (text.empty()) return fallback;
+  uint64_t value = 0;
+  auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), value);
+  if (problem != std::errc{} || end != text.data() + text.size())
+    return fail(fault::invalid, "\"" + std::string{name} + "\" must be a whole number");
+  return value;
+}
+
+outcome<worker_options> worker_options_of(const rest_request& from) {
+  worker_options out;
+  out.prefetch = std::min<uint64_t>(TRY(number_of(from, "prefetch", out.prefetch)), UINT32_MAX);
+  if (auto seconds = parameter(from, "ack_timeout"); !seconds.empty())
+    out.ack_timeout_ms = TRY(milliseconds_of(try_parse_json(seconds), "ack_timeout"));
+  return out;
+}
+
 outcome<open_subscription> subscription_of(const rest_request& from) {
   auto filter = filter_of(from, !from.http->parameter("durable").empty());
   if (!filter) return tl::unexpected{filter.error()};
@@ -81,6 +106,9 @@ outcome<open_subscription> subscription_of(const rest_request& from) {
   out.filter = std::move(*filter);
   out.snapshot = is_true(from.http->parameter("snapshot"));
   out.durable = parameter(from, "durable");
+  out.watch = is_true(from.http->parameter("watch"));
+  out.render = watch_rows(from.with());
+  if (is_true(from.http->parameter("worker"))) out.worker = TRY(worker_options_of(from));
   out.portable = from.http->parameter("cursors") == "portable";
   auto since = parameter(from, "since");
   if (since == "beginning") out.start = start_at::beginning;
@@ -108,17 +136,9 @@ std::string durable_json(const durable_facts& facts) {
                      {"owner", facts.owner},
                      {"connected", facts.connected},
                      {"location", facts.location},
+                     {"workers", facts.workers},
+                     {"unacknowledged", facts.unacknowledged},
                      {"lag", facts.lag}});
-}
-
-outcome<uint64_t> number_of(const rest_request& from, std::string_view name, uint64_t fallback) {
-  auto text = from.http->parameter(name);
-  if (text.empty()) return fallback;
-  uint64_t value = 0;
-  auto [end, problem] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (problem != std::errc{} || end != text.data() + text.size())
-    return fail(fault::invalid, "\"" + std::string{name} + "\" must be a whole number");
-  return value;
 }
 
 outcome<std::string> entity_of(const rest_request& from) {
@@ -191,6 +211,7 @@ void open_events(const rest_request& from, open_subscription request, std::optio
   auto session = std::make_shared<event_session>(own ? event_session::dialect::cursors : event_session::dialect::lxd,
                                                  std::move(position));
   if (is_true(from.http->parameter("changes"))) session->show_changes_to(from.head->who);
+  session->report(filter_warnings(request));
   request.deliver = [session](const delivery& what) { session->deliver(what); };
   request.ended = [session](const error& why) { session->ended(why); };
   ask<subscription_ptr>(
@@ -222,7 +243,7 @@ void events_websocket(const rest_request& from) {
   if (!from.http->wants_websocket)
     return reply_error(from, {fault::invalid, "The events endpoint requires a websocket"});
   if (parameter(from, "position").empty()) return open_events(from, std::move(*request));
-  if (request->start != start_at::now || request->snapshot || !request->durable.empty())
+  if (request->start != start_at::now || request->snapshot || request->watch || !request->durable.empty())
     return reply_error(from, {fault::invalid, R"("position" excludes "since", "snapshot" and "durable")"});
   open_at_position(from, std::move(*request));
 }
@@ -230,7 +251,18 @@ void events_websocket(const rest_request& from) {
 void get_event_history(const rest_request& from) {
   auto query = history_query_of(from);
   if (!query) return reply_error(from, query.error());
+  from.answer.before_sending(
+      [all = unmatchable_subjects(words_of_list(parameter(from, "filter")))](http_response& response) {
+        for (const auto& one : all)
+          if (!has_control_characters(one)) response.headers.emplace_back("X-Troupe-Warning", one);
+      });
   search_history(from, std::make_shared<history_search>(std::move(*query)));
+}
+
+void get_event_types(const rest_request& from) {
+  json_list list;
+  for (const auto& one : shown_event_types()) list.next() += to_json(one);
+  reply_sync(from, std::move(list).take());
 }
 
 void get_event_subscriptions(const rest_request& from) {
@@ -244,7 +276,7 @@ void get_event_subscriptions(const rest_request& from) {
                                : list.url("/1.0/events/subscriptions/", one.name);
         reply_sync(from, std::move(list).take());
       },
-      list_durables{});
+      list_durables{from.head});
 }
 
 void get_event_subscription(const rest_request& from) {
@@ -254,7 +286,7 @@ void get_event_subscription(const rest_request& from) {
         if (!found) return reply_error(from, found.error());
         reply_sync(from, durable_json(*found));
       },
-      find_durable{from.parameter(0)});
+      find_durable{from.parameter(0), from.head});
 }
 
 void delete_event_subscription(const rest_request& from) {
@@ -266,7 +298,7 @@ void delete_event_subscription(const rest_request& from) {
         if (!done) return reply_error(from, done.error());
         reply_sync(from, "{}");
       },
-      delete_durable{from.parameter(0)});
+      delete_durable{from.parameter(0), from.head});
 }
 
 } // namespace troupe

@@ -4,6 +4,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "backends/image/image_files.hpp"
 #include "gateway/rest/overviews.hpp"
+#include "gateway/views/file_events.hpp"
 #include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
@@ -64,6 +65,7 @@ void post_image_secret(const rest_request& from) {
       from, role::operations,
       [from, fingerprint = *fingerprint](const outcome<operation_record>& record) {
         if (!record) return reply_error(from, record.error());
+        tell_image_event(from.with(), *from.head, fingerprint, "image-secret-created");
         auto secret = make_image_secret(from.project, fingerprint);
         reply_operation(from, *record, dump_json(nlohmann::json{{"secret", secret}}));
         post(from.with().find(role::operations), finish_live{id_of(*record), true});

@@ -8,6 +8,7 @@
 #include "gateway/rest/query_text.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
+#include "gateway/views/file_events.hpp"
 #include "gateway/views/filter.hpp"
 #include "gateway/views/image_export.hpp"
 #include "gateway/views/json_lists.hpp"
@@ -298,6 +299,7 @@ void export_image(const rest_request& from) {
   auto [fingerprint, split] = image->read([](schema::ImageSpec::Reader i) {
     return std::pair{text(i.getFingerprint()), i.getSplit()};
   });
+  tell_image_event(from.with(), *from.head, fingerprint, "image-retrieved");
   bool taken = from.with().blocking.submit([from, fingerprint = fingerprint, split = split] {
     auto files = image_export(from.with(), fingerprint, split);
     if (files)

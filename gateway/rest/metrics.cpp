@@ -1,5 +1,6 @@
 #include "actors/cloud/health_checks.hpp"
 #include "actors/cluster/health.hpp"
+#include "actors/events/sinks.hpp"
 #include "actors/instances/instances.hpp"
 #include "actors/jobs/backup_status.hpp"
 #include "actors/jobs/job_status.hpp"
@@ -213,6 +214,7 @@ private:
     out_.add(metric::daemon_open_files, static_cast<double>(std::distance(begin(files), end(files))));
     measure_actors();
     measure_jobs(with_.db.read());
+    measure_sinks(with_.db.read());
     measure_protection(with_.db.read());
     for (const auto* kind : cloud::health_check_kinds)
       for (const auto& url : open_warnings(with_.db.read(), kind->warning))
@@ -221,6 +223,17 @@ private:
       cluster_health(with_.db.read(), *with_.cluster).read([&](auto health) { measure_cluster(health); });
     for (auto& [name, lag] : lags_)
       out_.add(metric::subscription_lag, static_cast<double>(lag), {{"subscription", name}});
+  }
+
+  void measure_sinks(const snapshot& records) {
+    for (const auto& name : keys_of(records, table::sinks)) {
+      auto state = state_of_sink(with_, records, name);
+      auto add = [&](metric what, uint64_t value) { out_.add(what, static_cast<double>(value), {{"sink", name}}); };
+      add(metric::sink_failing, state.status.read([](auto s) { return s.getFailing() ? 1 : 0; }));
+      add(metric::sink_lag, state.lag);
+      add(metric::sink_delivered, state.status.read([](auto s) { return s.getDelivered(); }));
+      add(metric::sink_dead_letters, state.dead_letters);
+    }
   }
 
   void measure_cluster(schema::ClusterHealth::Reader health) {

@@ -52,7 +52,7 @@ constexpr need need_rows[] = {
     {"/1.0/auth/identities/{method}/{id}", "identity", "can_view", "", "can_edit", "can_delete"},
     {"/1.0/auth/identities", "server", "*", "can_create_identities", "", ""},
     {"/1.0/auth/permissions", "server", "can_view_permissions", "", "", ""},
-    {"/1.0/events/subscriptions", "server", "", "", "", ""},
+    {"/1.0/events/subscriptions", "project", "*", "", "", "*"},
     {"/1.0/events/history/erase", "server", "", "admin", "", ""},
     {"/1.0/events", "project", "*", "*", "", ""},
     {"/1.0/operations/{id}/attach", "project", "", "*", "", ""},

@@ -31,4 +31,12 @@ void delete_dead_letters_(const rest_request& from) {
   ask_sync(from, role::sinks, "", delete_dead_letters{from.head, from.parameter(0)});
 }
 
+void post_dead_letters(const rest_request& from) {
+  ask_async(from, role::sinks, run_sink_task{from.head, from.parameter(0), run_sink_task::kind::resend});
+}
+
+void post_sink_test(const rest_request& from) {
+  ask_async(from, role::sinks, run_sink_task{from.head, from.parameter(0), run_sink_task::kind::test});
+}
+
 } // namespace troupe

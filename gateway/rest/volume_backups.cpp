@@ -2,6 +2,7 @@
 #include "gateway/rest/backup_download.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
+#include "gateway/views/file_events.hpp"
 #include "gateway/views/json_lists.hpp"
 
 namespace troupe {
@@ -78,9 +79,10 @@ void delete_volume_backup(const rest_request& from) {
 }
 
 void export_volume_backup(const rest_request& from) {
-  if (auto found = find_volume_backup(from))
-    send_backup(from, found->read([](auto b) { return text(b.getFile()); }),
-                from.parameter(2) + "-" + from.parameter(3));
+  auto found = find_volume_backup(from);
+  if (!found) return;
+  tell_volume_backup_retrieved(from.with(), *from.head, from.parameter(0), from.parameter(2), from.parameter(3));
+  send_backup(from, found->read([](auto b) { return text(b.getFile()); }), from.parameter(2) + "-" + from.parameter(3));
 }
 
 } // namespace troupe

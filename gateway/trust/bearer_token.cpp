@@ -47,15 +47,20 @@ std::optional<std::string> bearer_token_in(const http_request& request) {
 
 std::optional<caller> caller_by_bearer_token(const http_request& request, const snapshot& records) {
   auto token = request.peer.address.empty() ? std::nullopt : bearer_token_in(request);
-  auto id = token ? claimed_identity(*token) : std::nullopt;
+  return token ? caller_by_bearer_token(token.value(), request.peer.address, records) : std::nullopt;
+}
+
+std::optional<caller> caller_by_bearer_token(const std::string& token, const std::string& address,
+                                             const snapshot& records) {
+  auto id = claimed_identity(token);
   if (!id) return std::nullopt;
   auto identity = is_uuid(*id) ? identity_at(records, "bearer", *id) : std::nullopt;
   auto [hash, expires_at] = identity.value_or(identity_record{}).read([](schema::Identity::Reader i) {
     return std::pair{text(i.getTokenHash()), i.getTokenExpiresAt()};
   });
-  caller out{{"", "tls", request.peer.address, ~0U, trust::none}, {}};
-  if (!identity || hash != sha256_hex(*token) || expires_at <= now_seconds()) {
-    out.doubt = hash == sha256_hex(*token) ? "The token has expired" : "The token is unknown, or was revoked";
+  caller out{{"", "tls", address, ~0U, trust::none}, {}};
+  if (!identity || hash != sha256_hex(token) || expires_at <= now_seconds()) {
+    out.doubt = hash == sha256_hex(token) ? "The token has expired" : "The token is unknown, or was revoked";
     out.refused = error{fault::forbidden, out.doubt};
     return out;
   }

@@ -14,4 +14,7 @@ std::optional<std::string> bearer_token_in(const http_request& request);
 /// nullopt: the request has no token of this server's making. It may have one of the identity provider.
 std::optional<caller> caller_by_bearer_token(const http_request& request, const snapshot& records);
 
+std::optional<caller> caller_by_bearer_token(const std::string& token, const std::string& address,
+                                             const snapshot& records);
+
 } // namespace troupe

@@ -54,8 +54,8 @@ message<schema::Event> as_seen_by(const principal& who, const message<schema::Ev
 }
 
 outcome<void> judge_event_scope(const principal& who, bool durable, const std::vector<std::string>& subjects) {
-  if (who.level == trust::full) return {};
-  bool own = !durable && !subjects.empty() && std::all_of(subjects.begin(), subjects.end(), [&](auto& subject) {
+  if (who.level == trust::full || (durable && subjects.empty())) return {}; // see durable_scope.hpp
+  bool own = !subjects.empty() && std::all_of(subjects.begin(), subjects.end(), [&](auto& subject) {
     auto dot = subject.find('.');
     if (dot == subject.npos) return false;
     auto word = std::string_view{subject}.substr(0, dot);

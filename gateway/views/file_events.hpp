@@ -12,4 +12,11 @@ void tell_instance_event(const services& with, const header& head, const std::st
 void tell_file_event(const services& with, const header& head, const std::string& instance, std::string_view action,
                      const std::string& path);
 
+/// The same for an image. `action`: image-retrieved or image-secret-created. Untrusted clients leave no event, so they
+/// cannot fill the log.
+void tell_image_event(const services& with, const header& head, const std::string& fingerprint,
+                      std::string_view action);
+void tell_volume_backup_retrieved(const services& with, const header& head, const std::string& pool,
+                                  const std::string& volume, const std::string& backup);
+
 } // namespace troupe

@@ -1,6 +1,7 @@
 #include "gateway/views/instance_view.hpp"
 
 #include "actors/config/volatile_keys.hpp"
+#include "actors/instances/machine_links.hpp"
 #include "actors/records/instance_lifecycle.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/lifecycle_event.hpp"
@@ -10,7 +11,6 @@
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/link_addresses.hpp"
-#include "gateway/views/machine_links.hpp"
 #include "messages/json.hpp"
 #include "messages/time.hpp"
 #include "net/links.hpp"
@@ -39,6 +39,13 @@ void write_status(std::string& out, schema::InstanceStatus::Reader status) {
   write_json_string(out, shown.word);
   write_json_name(out, "status_code");
   out += std::to_string(shown.code);
+  write_json_name(out, "conditions");
+  write_json(out, status.getConditions());
+  write_json_name(out, "last_used_at");
+  write_json_string(out, to_rfc3339(status.getLastUsedAt()));
+  if (status.getStartError().size() == 0) return;
+  write_json_name(out, "start_error");
+  write_json_string(out, view(status.getStartError()));
 }
 
 // Quotes in strings are escaped: only the field itself looks like this.
@@ -71,11 +78,6 @@ void write_fields(std::string& out, expander& expand, schema::InstanceSpec::Read
     add_to_config(out, begin, told);
     effective.config.merge(told);
     write_status(out, s);
-    write_json_name(out, "last_used_at");
-    write_json_string(out, to_rfc3339(s.getLastUsedAt()));
-    if (s.getStartError().size() == 0) return;
-    write_json_name(out, "start_error");
-    write_json_string(out, view(s.getStartError()));
   });
   write_map(out, "expanded_config", effective.config);
   write_devices(out, effective.devices);
@@ -140,6 +142,13 @@ void write_instance(std::string& out, expander& expand, schema::InstanceSpec::Re
   out += '{';
   write_fields(out, expand, spec, status);
   out += '}';
+}
+
+std::string stored_instance_json(const snapshot& records, const spec_record& spec) {
+  std::string out = "{";
+  as_located(records, spec).read([&](auto s) { write_json_fields(out, s); });
+  spec.read([&](auto s) { return shown_status_of(records, s); }).read([&](auto status) { write_status(out, status); });
+  return out + '}';
 }
 
 snapshot_record with_size(const services& with, const snapshot_record& taken) {
@@ -217,6 +226,7 @@ message<schema::InstanceState> measure_state(services& with, expander& expand, s
     auto shown = status.read([](auto s) { return shown_status(s); });
     out.setStatus(std::string{shown.word});
     out.setStatusCode(shown.code);
+    status.read([&](auto s) { out.setConditions(s.getConditions()); });
     if (!expand.members().is_here(view(spec.getLocation()))) return;
     fill_root_usage(out, with, expand, spec);
     if (leader <= 0) return;

@@ -13,6 +13,9 @@ namespace troupe {
 /// Everything of an instance that REST shows, from the records: appends the Instance object (recursion 1).
 void write_instance(std::string& out, expander& expand, schema::InstanceSpec::Reader spec, const status_record& status);
 
+/// Its record with its status and conditions, without what profiles add.
+std::string stored_instance_json(const snapshot& records, const spec_record& spec);
+
 /// The snapshot with its `size`, if its pool knows that without walking its files. Blocks.
 message<schema::SnapshotSpec> with_size(const services& with, const message<schema::SnapshotSpec>& taken);
 /// Appends the InstanceSnapshot object. Blocks.

@@ -89,6 +89,10 @@ constexpr family families[] = {
     {metric::unprotected, "troupe_unprotected", gauge,
      "Whether an instance or volume lacks a current backup or replica"},
     {metric::job_overdue, "troupe_job_overdue", gauge, "Whether a job has missed its schedule and its grace period"},
+    {metric::sink_failing, "troupe_sink_failing", gauge, "Whether a sink's last attempt failed"},
+    {metric::sink_lag, "troupe_sink_lag_events", gauge, "Events after a sink's cursor"},
+    {metric::sink_delivered, "troupe_sink_delivered_events_total", counter, "Events that a sink's receiver has taken"},
+    {metric::sink_dead_letters, "troupe_sink_dead_letters", gauge, "Events that a sink's receiver has refused"},
     {metric::subscription_lag, "troupe_subscription_lag_events", gauge, "Events after a durable subscription's cursor"},
 };
 

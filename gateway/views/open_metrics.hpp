@@ -73,6 +73,10 @@ enum class metric : uint8_t {
   protected_at,
   unprotected,
   job_overdue,
+  sink_failing,
+  sink_lag,
+  sink_delivered,
+  sink_dead_letters,
   subscription_lag,
 };
 

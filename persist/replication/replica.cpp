@@ -334,6 +334,8 @@ bool replica::write(uint64_t now) {
 }
 
 void replica::tell_writes(const round& done) {
+  if (out_.stored)
+    for (const auto& one : done.batches) out_.stored(one.writes);
   if (!out_.wrote) return;
   for (size_t at : done.unasked) out_.wrote(done.batches[at].writes);
 }

@@ -50,6 +50,8 @@ public:
     std::function<void(const decision&)> applies = {};
     /// Runs before the leader's tables replace this member's. If it throws, they are not replaced.
     std::function<void(resync_reason)> resyncs = {};
+    /// Sees all that is in the tables now, with what the leader has added.
+    std::function<void(const std::vector<::troupe::write>&)> stored = {};
   };
 
   /// Makes a server with its data the first member of a cluster; to be committed once, before the replica is made.

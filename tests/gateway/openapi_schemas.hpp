@@ -29,10 +29,12 @@
 #include "messages/trash.capnp.h"
 #include "messages/volume_snapshot.capnp.h"
 #include "messages/warning.capnp.h"
+#include "tests/gateway/openapi_notes.hpp"
 
 #include <iterator>
 #include <map>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <sstream>
 #include <stdexcept>
 
@@ -71,8 +73,8 @@ inline std::vector<capnp::StructSchema> named_structs() {
       s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning, s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan,
       s::CloudInventory, s::LossForecast, s::ApplyPost, s::RevertPost, s::ChangePlan, s::Overview, s::BackupStatus,
       s::UsageHistory, s::IdentitiesBearerPost, s::IdentityBearerTokenPost, s::IdentityBearerToken, s::Document,
-      s::DocumentReleasePost, s::ResourceId, s::TrashEntry, s::TrashRestorePost, s::HistoryErasePost,
-      s::HistoryErasure>();
+      s::DocumentReleasePost, s::ResourceId, s::TrashEntry, s::TrashRestorePost, s::HistoryErasePost, s::HistoryErasure,
+      s::EventType, s::InstanceConditions>();
 }
 
 /// An object that a handler composes. `parts`: the structs whose fields it has, and further fields as NAME:TYPE.
@@ -98,10 +100,10 @@ inline const std::vector<shape> shapes = {
     {"Identity", "Identity access_entitlements:[string]"},
     {"CurrentIdentity", "Identity effective_groups:[string] effective_permissions:[Permission] fine_grained:bool"},
     {"PermissionInfo", "Permission groups:[string]"},
-    {"Event", "type:string timestamp:time metadata:object location:string project:string cursor:string subject:string "
+    {"Event", "type:string timestamp:time metadata:object location:string project:string cursor:string origin:string operation:string "
               "resource_id:string resource_version:integer parent_id:string"},
     {"Subscription", "name:string filter:SubscriptionFilter acknowledged:string created_at:time acknowledged_at:time "
-                     "owner:string connected:bool lag:integer"},
+                     "owner:string connected:bool lag:integer location:string workers:integer unacknowledged:integer"},
     {"SubscriptionFilter", "subjects:[string] types:[string] level:string operation:string principal:string"},
     {"Operation", "Operation OperationDetails status:string status_code:integer requestor:OperationRequestor "
                   "progress:Progress failure:OperationFailure running_children:[string]"},
@@ -109,7 +111,7 @@ inline const std::vector<shape> shapes = {
     {"OperationRequestor", "username:string protocol:string address:string"},
     {"OperationPlan", "OperationPlan ChangePlan location:string"},
     {"Instance", "InstanceSpec status:string status_code:integer last_used_at:time start_error:string expanded_config:{string} "
-                 "expanded_devices:{{string}} state:InstanceState? snapshots:[Snapshot]? backups:[BackupSpec]? "
+                 "conditions:InstanceConditions expanded_devices:{{string}} state:InstanceState? snapshots:[Snapshot]? backups:[BackupSpec]? "
                  "access_entitlements:[string]"},
     {"InstancesPut", "state:ChangeInstanceState"},
     {"Snapshot", "SnapshotSpec expanded_config:{string} expanded_devices:{{string}}"},
@@ -163,18 +165,36 @@ public:
     if (type.ends_with('?')) return nullable(of(type.substr(0, type.size() - 1)));
     if (type.starts_with('[')) return list_of(of(type.substr(1, type.size() - 2)));
     if (type.starts_with('{')) return map_of(of(type.substr(1, type.size() - 2)));
-    if (type == "any") return {{"nullable", true}};
+    if (type == "any") return json::object();
     if (type == "time") return {{"type", "string"}, {"format", "date-time"}};
     if (type == "bool") return {{"type", "boolean"}};
     if (type == "string" || type == "integer" || type == "object") return {{"type", type}};
     if (!used_.contains(type)) {
       used_[type] = nullptr; // a struct may contain itself
-      used_[type] = object_of(shapes_.contains(type) ? shapes_[type] : type);
+      auto parts = shapes_.contains(type) ? shapes_[type] : type;
+      used_[type] = notes_.described(type, object_of(parts));
+      always_sent_[type] = always_sent(parts.substr(0, parts.find(' ')));
     }
     return {{"$ref", "#/components/schemas/" + type}};
   }
 
-  const json& used() const { return used_; }
+  /// The schemas that `requests` cannot reach also require the fields that every reply has.
+  json used(const json& requests) const {
+    auto out = used_;
+    std::set<std::string> in_requests;
+    for (std::vector<json> open(1, requests); !open.empty();) {
+      auto next = std::move(open.back());
+      open.pop_back();
+      auto name = next.is_string() && next.get<std::string>().starts_with("#/") ? next.get<std::string>() : "";
+      if (name.erase(0, name.rfind('/') + 1); !name.empty() && in_requests.insert(name).second)
+        open.push_back(used_.at(name));
+      if (next.is_structured()) open.insert(open.end(), next.begin(), next.end());
+    }
+    for (const auto& [name, fields] : always_sent_)
+      if (!in_requests.contains(name) && !fields.empty() && !out[name].contains("required"))
+        out[name]["required"] = fields;
+    return out;
+  }
 
 private:
   static json list_of(json items) { return {{"type", "array"}, {"items", std::move(items)}}; }
@@ -186,8 +206,19 @@ private:
       auto target = from["$ref"].get<std::string>();
       from = used_.at(target.substr(target.rfind('/') + 1));
     }
-    from["nullable"] = true;
+    if (from.contains("type")) from["nullable"] = true;
     return from;
+  }
+
+  // An untrusted client gets only a part of the server.
+  std::vector<std::string> always_sent(const std::string& name) const {
+    std::vector<std::string> out;
+    if (!structs_.contains(name) || name == "Server") return out;
+    for (const auto& field : json_detail::plan_of(structs_.at(name)))
+      if (!field.omit_empty && !field.secret &&
+          field.field.getProto().getDiscriminantValue() == capnp::schema::Field::NO_DISCRIMINANT)
+        out.push_back(field.name);
+    return out;
   }
 
   json object_of(const std::string& parts) {
@@ -231,6 +262,8 @@ private:
 
   std::map<std::string, capnp::StructSchema> structs_;
   std::map<std::string, std::string> shapes_;
+  field_notes notes_;
+  std::map<std::string, std::vector<std::string>> always_sent_;
   json used_ = json::object();
 };
 

@@ -123,7 +123,7 @@ json parameters_of(const route& row, const entry& about) {
   if (can_be_planned(row)) keys.insert({"plan", "X-Troupe-If-Plan"});
   if (can_use_trash(row)) keys.insert("trash");
   if (row.method != "GET" && names_resource(row)) keys.insert({"X-Troupe-If-ID", "X-Troupe-If-Version"});
-  if (takes_key(row)) keys.insert("Idempotency-Key");
+  if (takes_key(row)) keys.insert({"Idempotency-Key", "Traceparent"});
   auto out = json::array();
   for (auto& key : keys) {
     CAPTURE(key);
@@ -168,7 +168,7 @@ json& path_item(json& paths, std::string path) {
   return paths[path];
 }
 
-json components(schema_set& schemas) {
+json components(schema_set& schemas, const json& paths) {
   auto response = [&](const char* description, const char* type, const char* metadata) -> json {
     return {{"description", description}, {"content", json_content(envelope(type, schemas.of(metadata), schemas))}};
   };
@@ -188,7 +188,11 @@ json components(schema_set& schemas) {
                                                 {"in", std::isupper(each.key.front()) != 0 ? "header" : "query"},
                                                 {"description", each.description},
                                                 {"schema", schemas.of(std::string{each.type})}};
-  out["schemas"] = schemas.used();
+  auto requests = json::array();
+  for (const auto& path : paths)
+    for (const auto& operation : path)
+      if (operation.contains("requestBody")) requests.push_back(operation["requestBody"]);
+  out["schemas"] = schemas.used(requests);
   return out;
 }
 
@@ -219,7 +223,7 @@ json document() {
     path_item(out["paths"], std::string{row.pattern})[method] = operation_of(row, found.mapped(), schemas);
   }
   for (auto& [key, _] : entries) FAIL("There is no route for the entry " << key);
-  out["components"] = components(schemas);
+  out["components"] = components(schemas, out["paths"]);
   return out;
 }
 

@@ -52,6 +52,8 @@ void find_member_for(const rest_request& one, const route& row, const serve_here
   routed_request asked{row.method, row.pattern, one.parameters,
                        head,       one.project, std::string{one.http->parameter("target")}};
   asked.measures = one.recursion() > 0;
+  if (row.pattern == "/1.0/events" && is_true(one.http->parameter("worker")))
+    route_to_workers(one.with(), records, asked, std::string{one.http->parameter("durable")});
   asked.body = [&] { return json_text_of(*one.http); };
   if (!is_caught_up && (changes_resources(row) || needs_latest_records(records, asked)))
     return cluster_door::of(one.with())->after_catching_up([one, &row, here] {

@@ -1,5 +1,6 @@
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/records.hpp"
+#include "messages/json.hpp"
 #include "messages/subscription.capnp.h"
 #include "runtime/supervisor.hpp"
 #include "tests/support/catch.hpp"
@@ -263,6 +264,14 @@ TEST_CASE("a snapshot is rows, a marker, and what came behind it") {
   listener who;
   auto request = who.request({{"default.profile.>", "default.instance.>"}});
   request.snapshot = true;
+  request.render = [](const snapshot& records, const event_matcher&,
+                      const record_key& of) -> std::optional<message<schema::Event>> {
+    if (of.first != table::profiles) return std::nullopt;
+    return message<schema::Event>::make([&](schema::Event::Builder row) {
+      row.setEntity(of.second.substr(of.second.find('/') + 1));
+      row.setMetadata(to_json(*load<schema::ProfileSpec>(records, of.first, of.second)));
+    });
+  };
   auto events = on.ask<subscription_ptr>(on.events, request);
   on.commit(3); // after the view was taken
   for (int i = 0; i < 20; ++i) events->grant(1);

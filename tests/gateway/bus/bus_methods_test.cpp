@@ -1,3 +1,4 @@
+#include "gateway/bus/binding.hpp"
 #include "gateway/bus/methods.hpp"
 #include "tests/support/catch.hpp"
 
@@ -24,20 +25,12 @@ TEST_CASE("every method of the bus has the access of a route, but for these") {
 
 TEST_CASE("whatever REST can do, the bus can") {
   // Beside these: PATCH is PUT with a guard or the fields that are given, lists hold what single ones show, and some
-  // routes are there for LXD's own clients only. Figures and catalogs are for web pages, which may neither poll nor
-  // call other hosts; a program on the bus can do both. In place of metadata, the bus has Bus.describe.
+  // routes are there for LXD's own clients only.
   const std::set<std::string> without{"GET /",
                                       "GET /ui",
                                       "GET /ui/{path...}",
-                                      "GET /1.0/figures",
-                                      "GET /1.0/image-catalog",
-                                      "GET /1.0/metadata/configuration",
-                                      "GET /1.0/metadata/resources",
-                                      "GET /1.0/network-allocations",
                                       "GET /1.0/operations/{id}/websocket",
-                                      "GET /1.0/storage-volumes",
                                       "GET /1.0/storage-volumes/{type}",
-                                      "POST /1.0/images/{fingerprint}/secret",
                                       "GET /1.0/auth/identities/{method}",
                                       "GET /1.0/events/subscriptions/{name}",
                                       "GET /1.0/instances/{name}/backups/{backup}",
@@ -66,4 +59,21 @@ TEST_CASE("a method of the bus that only reads has the access of a GET") {
         CAPTURE(facts.name);
         CHECK(facts.same_as->method == "GET");
       }
+}
+
+TEST_CASE("what REST can plan or repeat safely, the bus can") {
+  std::set<std::string> lacking;
+  for (const auto& type : on_bus::interfaces())
+    for (auto method : type.getMethods()) {
+      const auto& facts = *on_bus::find_method(type.getProto().getId(), method.getOrdinal());
+      if (facts.same_as == nullptr || facts.same_as->method == "GET" || facts.same_as->change == starts::other)
+        continue;
+      if (!on_bus::takes_key(facts, method) ||
+          on_bus::can_be_planned(facts, method) != (facts.same_as->change == starts::operation))
+        lacking.insert(facts.name);
+    }
+  // The first four change nothing. REST refuses a plan for the others too, which are no operations.
+  CHECK(lacking == std::set<std::string>{"Bus.planApply", "Bus.planRevert", "Instance.export", "Volume.export",
+                                         "EventStream.deleteDurable", "Network.abandon", "Networks.prepare",
+                                         "Pool.abandon", "Pools.prepare"});
 }

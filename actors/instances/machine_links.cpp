@@ -1,4 +1,4 @@
-#include "gateway/views/machine_links.hpp"
+#include "actors/instances/machine_links.hpp"
 
 #include "actors/config/instance_nics.hpp"
 #include "actors/records/network_records.hpp"
