@@ -1,4 +1,5 @@
 #include "actors/config/config_keys.hpp"
+#include "actors/config/health_probes.hpp"
 #include "actors/config/instance_kinds.hpp"
 #include "actors/records/names.hpp"
 #include "runtime/base/text.hpp"
@@ -43,6 +44,12 @@ constexpr value_form hotplug_size{"string", "true, false or a size", [](std::str
                                     return is_well_formed(forms::boolean, value) || is_well_formed(forms::size, value);
                                   }};
 constexpr value_form member_list{"string", "MEMBER, @GROUP, !MEMBER or !@GROUP, separated by commas", is_member_list};
+constexpr value_form tcp_probe{.json_type = "string", .words = "PORT or IP:PORT", .parse = [](std::string_view value) {
+                                 return parse_tcp_probe(value).map([](auto&&) {});
+                               }};
+constexpr value_form http_probe{.json_type = "string", .words = "an HTTP URL", .parse = [](std::string_view value) {
+                                  return parse_http_probe(value).map([](auto&&) {});
+                                }};
 
 // clang-format off
 constexpr config_key instance_rows[] = {
@@ -82,6 +89,15 @@ constexpr config_key instance_rows[] = {
      "How rebalancing may move the instance: only by live migration, also with a restart, or never",
      {.tenant_safe = true, .choices = "live restart never"}},
     {"environment.*", forms::text, "", "Environment variable for exec, and for init from the next start", live},
+    {"health.command", forms::lines, "", "Probe: a shell command that has to exit with 0 in the guest", live},
+    {"health.http", http_probe, "", "Probe: a URL such as http://localhost:8080/ready, requested from within the guest", live},
+    {"health.interval", forms::range<1, 86400>, "10", "Seconds between two probes", live},
+    {"health.restart", forms::boolean, "false", "Restart the instance when it is unhealthy", live},
+    {"health.retries", forms::range<1, 1000>, "3", "Failures in a row that make the instance unhealthy", live},
+    {"health.start_period", forms::range<0, 86400>, "60",
+     "Seconds after a start in which failures do not count, until the first success", live},
+    {"health.tcp", tcp_probe, "", "Probe: a port that has to accept a connection from within the guest", live},
+    {"health.timeout", forms::range<1, 60>, "5", "Seconds that a probe may take", live},
     {"image.*", forms::text, "", "Property of the image that the instance was created from. image.os=Windows prepares a VM for Windows", live},
     {"limits.cpu", forms::cpus, "", "Number of CPUs, or a set of them (0-3,7)", live},
     {"limits.cpu.allowance", forms::allowance, "100%", "Share of CPU time: 50% (soft) or 25ms/100ms (hard)", live},

@@ -88,13 +88,13 @@ namespace forms {
 constexpr value_form whole{"integer", "a whole number", is_whole};
 constexpr value_form integer{"integer", "a number", is_integer};
 constexpr value_form level{"integer", "0 to 10", is_level};
-constexpr value_form size{"string", "a size", is_size};
+constexpr value_form size{"string", "a size such as 500MB or 2GiB", is_size};
 constexpr value_form line{"string", "text", [](std::string_view v) { return v.find('\n') == v.npos; }};
 constexpr value_form lines{"string", "lines", is_lines, true};
 constexpr value_form names{"string", "a list of names", is_words};
 constexpr value_form path{"string", "an absolute path without \"..\"", is_path};
 constexpr value_form mode{"string", "an octal mode", is_mode};
-constexpr value_form memory{"string", "a size or a percentage",
+constexpr value_form memory{"string", "a size or a percentage, such as 500MB, 2GiB or 25%",
                             [](std::string_view v) { return is_percent(v) || is_size(v); }};
 constexpr value_form cpus{"string", "a number or a set", is_cpu_set};
 constexpr value_form allowance{"string", "a percentage or a time", is_allowance};

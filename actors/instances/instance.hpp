@@ -113,6 +113,8 @@ struct instance_data {
   std::shared_ptr<struct guest_observer> observer; // follows its addresses and OOM kills while it runs
   std::shared_ptr<struct health_monitor> health;   // runs its probes
   unsigned health_restarts = 0;                    // since it was last healthy for long
+  std::string status_taken_by;                     // the last operation whose commit may have a copy of the status
+  bool stores_conditions = false;                  // a commit of the status is due because of them
   bool adapting = false;
   bool live_is_restored = false; // `live` comes from the stored status, and was not compared with the record yet
   std::deque<std::function<void()>> adaptations;
@@ -135,6 +137,7 @@ struct instance_data {
   bool freezer_changes = false;                     // it is being frozen or thawed for a copy
 
   std::string last_words; // of a virtual machine, why it is about to end
+  bool has_panicked = false;
 
   std::deque<std::chrono::steady_clock::time_point> restarts; // after ends that nobody asked for
 

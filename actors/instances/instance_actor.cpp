@@ -1,3 +1,4 @@
+#include "actors/instances/conditions.hpp"
 #include "actors/instances/guest.hpp"
 #include "actors/instances/inside.hpp"
 #include "actors/instances/instance.hpp"
@@ -207,6 +208,8 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
     me->leader_watch.reset();
     me->node_watch.reset();
     me->nics.reset();
+    me->observer.reset();
+    me->health.reset();
     me->moved.reset();
   });
   return envelope_handlers(
@@ -274,6 +277,7 @@ caf::behavior instance(caf::event_based_actor* self, services& with, std::string
         give_back_claim(me);
         me->busy = false;
         me->busy_with.clear();
+        follow_conditions(me);
         serve_next(me);
       },
       [me](const host_changed&) { follow_devices(me); }, [me](const lxcfs_changed&) { renew_lxcfs(me); },

@@ -1,6 +1,7 @@
 #include "actors/instances/instance_adapt.hpp"
 
 #include "actors/config/project_keys.hpp"
+#include "actors/instances/conditions.hpp"
 #include "actors/instances/host_change.hpp"
 #include "actors/instances/inside.hpp"
 #include "actors/instances/instance_guest.hpp"
@@ -351,6 +352,7 @@ void follow(const instance_ptr& me, const spec_record& spec, const std::function
 
 void follow_record(const instance_ptr& me, std::function<void()> then) {
   if (!me->spec()) return then();
+  follow_conditions(me);
   settle_record(me, [me, then](const outcome<spec_record>& settled) {
     if (settled) return is_up(*me) ? follow(me, *settled, then) : then();
     warn_not_applied(me, "Cannot apply its profiles", settled.error());

@@ -227,6 +227,11 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
       auto it = admit(records, request.head->who, std::move(to.wanted));
       if (!it) return tl::unexpected{it.error()};
       auto& before = *it->before;
+      if (auto command = get(it->wanted().config, "health.command");
+          !restores && !command.empty() && command != get(before.config, "health.command") &&
+          !request.head->who.may("can_exec", {"instance", me.project, me.name}))
+        return fail(fault::forbidden,
+                    "health.command runs as root in the instance, so it needs the entitlement can_exec");
       if (it->root("pool") != view(is.getPool()))
         return fail(fault::unsupported, "To change the pool of the root disk, move the instance (lxc move -s)");
       if (auto good = down ? outcome<void>{} : check_running(me, before, it->effective); !good)

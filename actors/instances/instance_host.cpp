@@ -1,3 +1,5 @@
+#include "actors/instances/conditions.hpp"
+#include "actors/instances/guest_observer.hpp"
 #include "actors/instances/host_change.hpp"
 #include "actors/instances/instance_adapt.hpp"
 #include "actors/instances/instance_fence.hpp"
@@ -23,6 +25,7 @@ namespace {
 constexpr size_t restarts_max = 10;
 constexpr std::chrono::minutes restarts_time{1};
 constexpr std::chrono::seconds majority_pause{2};
+constexpr std::chrono::milliseconds last_event_patience{250};
 
 void warn_of(const instance_ptr& me, const std::vector<pid_t>& hanging) {
   std::string list;
@@ -99,6 +102,7 @@ void follow_end(const instance_ptr& me, bool unasked) {
 void watch(const instance_ptr& me, boot_result& alive) {
   auto life = ++me->life;
   me->last_words.clear();
+  me->has_panicked = false;
   auto actor = handle_of(me->self);
   if (alive.leader_pidfd && alive.leader != alive.monitor)
     me->leader_watch = std::make_unique<exit_watch>(me->with.io, std::move(alive.leader_pidfd),
@@ -119,24 +123,16 @@ std::vector<nic_link> host_links_of(const instance_data& me) {
   return out;
 }
 
-void settle_down(const instance_ptr& me) {
+config_map settle_down(const instance_ptr& me, bool was_asked) {
+  auto cause = end_conditions(me, was_asked);
   me->monitor_watch.reset();
   me->leader_watch.reset();
   ++me->life;
   move(me, trigger::exited);
   me->status = status_now(me);
   clear_host(me);
+  return cause;
 }
-
-namespace {
-
-// A container's init just ends; a machine says why, unless it was killed.
-config_map end_of(const instance_data& me) {
-  if (!me.is_machine()) return {};
-  return {{"reason", me.last_words.empty() ? "its process was killed" : me.last_words}};
-}
-
-} // namespace
 
 void end_clearing(const instance_ptr& me) {
   if (--me->clearing > 0) return;
@@ -147,11 +143,14 @@ void on_monitor_ended(const instance_ptr& me, uint64_t life) {
   if (life != me->life) return;
   bool unasked = !me->halting.pending() && !has_migrated(me->status);
   bool fenced = unasked && fence_of(me->with.dir).has_ended(me->key());
+  // QEMU's last event takes another way here, and tells a poweroff from a crash.
+  if (unasked && !fenced && me->is_machine() && me->last_words.empty() && std::exchange(me->monitor_watch, nullptr))
+    return send_later(me->self, last_event_patience, monitor_ended{life});
   set_gone_down(me, fenced);
-  settle_down(me);
+  auto cause = settle_down(me, !unasked);
   auto action = me->halt_forced ? "instance-stopped" : "instance-shutdown";
   if (unasked)
-    record_unasked(me, "instance-shutdown", end_of(*me));
+    record_exit(me, cause);
   else if (me->halting.pending())
     me->halting.deliver(step_done{result_with(me, *me->halted_by, action)});
   else
@@ -188,6 +187,7 @@ void on_leader_ended(const instance_ptr& me, uint64_t life) {
         if (me->halting.pending())
           me->halting.deliver(error{fault::wrong_state, "The instance rebooted instead of stopping"});
         me->halting = {};
+        renew_conditions(me, expanded_config_of(*me));
         record_unasked(me, "instance-restarted");
         recover_life(me, true);
         renew_lxcfs(me);
@@ -287,6 +287,8 @@ void restore(const instance_ptr& me, const status_record& recorded) {
     borrow_again(me);
     me->live_is_restored = true;
     recover_life(me, false);
+    observe_guest(me);
+    follow_conditions(me);
     return;
   }
   if (state == instance_state::STOPPED) return;
@@ -294,7 +296,8 @@ void restore(const instance_ptr& me, const status_record& recorded) {
   if (state != instance_state::STOPPING && fence_of(me->with.dir).has_ended(me->key())) set_gone_down(me, true);
   enter(me, instance_state::STOPPED);
   me->status = status_now(me);
-  if (state != instance_state::STARTING) record_unasked(me, "instance-shutdown"); // else it never ran
+  if (state != instance_state::STARTING) // else it never ran
+    record_exit(me, end_conditions(me, state == instance_state::STOPPING));
   clear_host(me);
   if (state == instance_state::STARTING && is_clustered(me->with.db.read())) repeat_start_if_committed(me);
 }

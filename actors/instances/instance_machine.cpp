@@ -1,3 +1,5 @@
+#include "actors/instances/conditions.hpp"
+#include "actors/instances/guest_observer.hpp"
 #include "actors/instances/instance_adapt.hpp"
 #include "actors/instances/instance_status.hpp"
 #include "actors/messaging/warnings.hpp"
@@ -65,10 +67,13 @@ void on_machine_news(const instance_ptr& me, const machine_news& told) {
   if (row == std::end(rows) || !me->is_machine()) return;
   log().info("Virtual machine {}: {} {}", me->id(), told.what, told.detail);
   if (row->is_end) me->last_words = told.detail.empty() ? told.what : told.detail;
+  me->has_panicked |= told.what == "panicked";
+  if (told.what == "reset" && me->observer) renew_conditions(me, expanded_config_of(*me));
   if (row->warning) raise_warning(me->with, *row->warning, me->project, me->url(), told.detail);
   if (told.what == "agent-started") {
     refresh_disks(me, [] {}); // it mounts the folders
     repeat_stop(me);
+    look_at_guest(me);
   }
   if (row->action.empty()) return;
   config_map context;

@@ -1,3 +1,4 @@
+#include "actors/instances/conditions.hpp"
 #include "actors/instances/host_change.hpp"
 #include "actors/instances/instance_adapt.hpp"
 #include "actors/instances/instance_fence.hpp"
@@ -17,6 +18,7 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/projects/device_conflicts.hpp"
 #include "actors/records/leases.hpp"
+#include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/storage/pools.hpp"
@@ -39,6 +41,7 @@ struct booted {
   id_range ids;
   forwarders forwarding;
   instance_volumes volumes;
+  config_map config; // expanded
 };
 using boot_outcome = outcome<std::shared_ptr<booted>>;
 
@@ -69,6 +72,11 @@ void boot_failed(const instance_ptr& me, const boot_request& request, error why)
     status.setLastUsedAt(used_at);
     if (!me->boot_abandoned) status.setStartError(why.message);
   });
+  if (!me->boot_abandoned && !request.arriving) {
+    auto event = lifecycle_event(*request.head, "instance", me->name, "instance-start-failed", me->url(),
+                                 {{"error", why.message}});
+    me->untold.push_back(changed(event, [&](auto e) { e.setOperation(request.operation); }));
+  }
   if (std::exchange(me->boot_abandoned, false)) { // which is what a forced stop wanted
     me->halting.deliver(step_done{result_with(me, "")});
     me->halting = {};
@@ -116,7 +124,7 @@ void add_report_for_failover(const instance_ptr& me, batch& to) {
 
 void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome outcome) {
   if (!outcome) return boot_failed(me, request, std::move(outcome.error()));
-  auto& [alive, live, ids, forwarding, volumes] = **outcome;
+  auto& [alive, live, ids, forwarding, volumes, config] = **outcome;
   watch(me, alive);
   move(me, trigger::started);
   if (request.arriving) enter(me, instance_state::FROZEN); // until its sender knows
@@ -129,6 +137,8 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
     s.setIdmapBase(r.host);
     s.setIdmapSize(r.size);
   }));
+  note_boot_config(me, config);
+  renew_conditions(me, config);
   auto result = result_with(me, *request.head, request.action == "restart" ? "instance-restarted" : "instance-started");
   if (!request.arriving) add_record_after_boot(me, ids, alive.machine_type, result.more);
   if (request.action == "start" && !request.arriving) add_report_for_failover(me, result.more);
@@ -207,8 +217,8 @@ boot_outcome boot_now(services& with, const spec_record& spec, const root_mount&
     end_boot(with, plan, *alive, behind);
     return tl::unexpected{own.error()};
   }
-  return std::make_shared<booted>(
-      booted{std::move(*alive), behind.to, plan.ids, std::move(*forwarding), std::move(planned->volumes)});
+  return std::make_shared<booted>(booted{std::move(*alive), behind.to, plan.ids, std::move(*forwarding),
+                                         std::move(planned->volumes), std::move(planned->effective.config)});
 }
 
 // On shared storage it runs only as long as this member has its lease.
@@ -411,6 +421,8 @@ void change_devices(const instance_ptr& me, const saga_step& step, step_promise 
 
 void run_instance_step(const instance_ptr& me, const step_act& act, const step_promise& promise) {
   auto kind = act.kind();
+  if (!has_word("instance.hold instance.release instance.follow instance.mirror", kind))
+    me->status_taken_by = act.operation();
   if (kind == "instance.boot")
     boot(me, act, promise);
   else if (kind == "instance.halt")

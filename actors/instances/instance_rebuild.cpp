@@ -3,6 +3,7 @@
 #include "actors/instances/instance.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/projects/instance_admission.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "backends/instance/qemu/guest_hardware.hpp"
 #include "messages/try.hpp"

@@ -41,8 +41,8 @@ void record_state(const instance_ptr& me, const std::string& reason);
 
 /// Is told of the end of these processes; a new life begins.
 void watch(const instance_ptr& me, boot_result& alive);
-/// The last life is over: its record, and what it left on the host.
-void settle_down(const instance_ptr& me);
+/// The last life is over: its record, and what it left on the host. Returns the context for `record_exit`.
+config_map settle_down(const instance_ptr& me, bool was_asked = true);
 /// The host's ends of the cards that it has or should have.
 std::vector<nic_link> host_links_of(const instance_data& me);
 
