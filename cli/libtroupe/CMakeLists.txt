@@ -2,7 +2,7 @@
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)
 
-set(sources client.cpp event_inbox.cpp follow.cpp subscribe.cpp)
+set(sources client.cpp controller.cpp event_inbox.cpp follow.cpp subscribe.cpp)
 add_library(troupe_client STATIC ${sources})
 troupe_unite(troupe_client "${sources}")
 add_library(troupe::client ALIAS troupe_client)
@@ -16,7 +16,7 @@ set_target_properties(troupe_client PROPERTIES EXPORT_NAME client)
 set_target_properties(troupe_messages PROPERTIES EXPORT_NAME messages)
 install(TARGETS troupe_client troupe_messages EXPORT troupe ARCHIVE COMPONENT client)
 install(EXPORT troupe FILE troupe-targets.cmake NAMESPACE troupe:: DESTINATION ${package} COMPONENT client)
-install(FILES troupe/client.hpp DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe COMPONENT client)
+install(DIRECTORY troupe/ DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe COMPONENT client)
 install(DIRECTORY ${CMAKE_SOURCE_DIR}/messages/ ${CMAKE_BINARY_DIR}/messages/
   DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe/messages COMPONENT client
   FILES_MATCHING PATTERN *.capnp PATTERN *.hpp PATTERN *.capnp.h

@@ -80,12 +80,14 @@ std::string name_in(const std::string& pem) {
 
 kj::TlsContext context_of(const tls_daemon& daemon) {
   kj::TlsCertificate expected{kj::StringPtr{daemon.server_certificate.c_str()}};
-  kj::TlsKeypair own{kj::TlsPrivateKey{kj::StringPtr{daemon.key.c_str()}},
-                     kj::TlsCertificate{kj::StringPtr{daemon.certificate.c_str()}}};
+  std::optional<kj::TlsKeypair> own;
+  if (daemon.token.empty())
+    own.emplace(kj::TlsKeypair{kj::TlsPrivateKey{kj::StringPtr{daemon.key.c_str()}},
+                               kj::TlsCertificate{kj::StringPtr{daemon.certificate.c_str()}}});
   kj::TlsContext::Options options;
   options.useSystemTrustStore = false;
   options.trustedCertificates = kj::arrayPtr(&expected, 1);
-  options.defaultKeypair = own;
+  if (own) options.defaultKeypair = *own;
   return kj::TlsContext{kj::mv(options)};
 }
 
@@ -184,11 +186,21 @@ kj::Promise<void> bus_client::data::connect_again() {
       });
 }
 
+bus::Bus::Client bus_client::data::root() {
+  if (now->root) return *now->root;
+  now->root = now->rpc.bootstrap().castAs<bus::Bus>();
+  if (token.empty()) return *now->root;
+  auto login = now->root->loginRequest();
+  login.setToken(token);
+  // Calls wait here, because the daemon takes few bytes before the login.
+  return *(now->root = login.send().then([](auto&& reply) { return reply.getBus(); }));
+}
+
 // Whoever asks while a new connection is on its way waits for that one.
 bus::Bus::Client bus_client::data::bus() {
-  if (!now->lost) return now->rpc.bootstrap().castAs<bus::Bus>();
+  if (!now->lost) return root();
   if (!std::exchange(connecting, true)) coming.emplace(connect_again().fork());
-  return coming->addBranch().then([this] { return now->rpc.bootstrap().castAs<bus::Bus>(); });
+  return coming->addBranch().then([this] { return root(); });
 }
 
 bus_client::bus_client(const std::string& socket) {
@@ -205,6 +217,8 @@ bus_client::bus_client(const tls_daemon& daemon) {
   auto addresses = std::make_shared<tls_addresses>(daemon);
   data_ = std::make_unique<data>([addresses](kj::AsyncIoProvider& io) { return addresses->connect(io); });
   data_->address_count = addresses->size();
+  data_->token = daemon.token;
+  if (!daemon.token.empty()) data_->root().whenResolved().wait(scope()); // the daemon waits only seconds for it
 }
 
 bus_client::~bus_client() = default;

@@ -17,15 +17,18 @@ struct bus_client::data {
     kj::Own<kj::AsyncIoStream> stream;
     capnp::TwoPartyClient rpc;
     bool lost = false;
+    std::optional<bus::Bus::Client> root;
     kj::Promise<void> over;
   };
 
   explicit data(door to);
   bus::Bus::Client bus();
+  bus::Bus::Client root();
   kj::Promise<void> connect_again();
 
   kj::AsyncIoContext io = kj::setupAsyncIo();
   door connect;
+  std::string token;
   kj::Own<session> now;
   bool connecting = false;
   std::optional<kj::ForkedPromise<void>> coming;
@@ -36,7 +39,8 @@ struct bus_client::data {
 
 /// Whether a subscription that ended with this is worth another try: the daemon, or its event log, is being restarted.
 inline bool is_passing(const kj::Exception& why) {
-  return why.getType() == kj::Exception::Type::DISCONNECTED || error_of(why).code == fault::busy;
+  return why.getType() == kj::Exception::Type::DISCONNECTED || error_of(why).code == fault::busy ||
+         error_of(why).code == fault::unavailable;
 }
 
 /// Pauses before each new try, longer ones after many.
@@ -65,7 +69,8 @@ public:
   static bus::EventSink::Client sink(std::shared_ptr<event_inbox> to);
 
   /// Waits for the next; throws what ended the subscription once all is taken.
-  batch next(kj::WaitScope& scope);
+  /// Null: `timeout` came first.
+  batch next(kj::WaitScope& scope, kj::Promise<void> timeout = kj::NEVER_DONE);
 
 private:
   class receiver;

@@ -36,14 +36,15 @@ void event_inbox::wake() {
   awaited_ = nullptr;
 }
 
-event_inbox::batch event_inbox::next(kj::WaitScope& scope) {
+event_inbox::batch event_inbox::next(kj::WaitScope& scope, kj::Promise<void> timeout) {
   if (waiting_.empty() && ended_ == nullptr) {
     auto more = kj::newPromiseAndFulfiller<void>();
     awaited_ = kj::mv(more.fulfiller);
-    more.promise.wait(scope);
+    more.promise.exclusiveJoin(kj::mv(timeout)).wait(scope);
   }
   if (waiting_.empty())
     KJ_IF_MAYBE (why, ended_) kj::throwFatalException(kj::cp(*why));
+  if (waiting_.empty()) return {};
   auto oldest = kj::mv(waiting_.front());
   waiting_.pop_front();
   return oldest;

@@ -1,6 +1,8 @@
+#include "cli/libtroupe/troupe/controller.hpp"
 #include "connection.hpp"
 
 #include <charconv>
+#include <iostream>
 
 namespace troupe {
 namespace {
@@ -47,6 +49,19 @@ void set_list(capnp::List<capnp::Text>::Builder out, const std::vector<std::stri
   for (unsigned i = 0; i < from.size(); ++i) out.set(i, from[i].c_str());
 }
 
+void warn(const subscription_filter& filter, const std::string& text) {
+  filter.on_warning ? filter.on_warning(text) : void(std::cerr << "Warning: " << text << '\n');
+}
+
+/// False: it has thrown, which is reported.
+bool run_or_warn(const subscription_filter& filter, const std::string& what, const std::function<void()>& work) {
+  KJ_IF_MAYBE (why, kj::runCatchingExceptions(work)) {
+    warn(filter, what + " is retried: " + error_of(*why).message);
+    return false;
+  }
+  return true;
+}
+
 /// Brings deliveries from the cursor on, over as many connections as it takes.
 class event_feed {
 public:
@@ -54,10 +69,19 @@ public:
              const std::string& cursor)
       : client_{client}, was_served_{was_served}, untried_{address_count}, filter_{filter}, cursor_{cursor} {}
 
-  event_inbox::batch next() {
+  /// Makes it a watch, or a worker. Before the first `next`.
+  void watch_into(resource_cache& cache) { cache_ = &cache; }
+  void work_within(std::chrono::milliseconds ack_timeout) { ack_timeout_ = ack_timeout; }
+  bus::Subscription::Client& subscription() { return subscription_; }
+
+  /// Null: that time has passed.
+  event_inbox::batch next(std::optional<std::chrono::nanoseconds> limit = {}) {
     for (patience trying{client_};; trying.pause()) try {
         if (!inbox_) open();
-        return inbox_->next(client_.scope());
+        if (!limit) return inbox_->next(client_.scope());
+        client_.scope().poll();
+        return inbox_->next(client_.scope(),
+                            client_.io().provider->getTimer().afterDelay(limit->count() * kj::NANOSECONDS));
       } catch (const kj::Exception& why) {
         inbox_.reset();
         if (!is_passing(why) || (!was_served_ && --untried_ == 0)) throw;
@@ -71,20 +95,50 @@ public:
   }
 
 private:
-  void open() {
-    auto request = client_.project(filter_.project).eventsRequest().send().getEvents().subscribeRequest();
+  template <class Request>
+  Request with_filter(Request request) const {
     auto filter = request.initFilter();
     set_list(filter.initSubjects(static_cast<unsigned>(filter_.subjects.size())), filter_.subjects);
     set_list(filter.initTypes(static_cast<unsigned>(filter_.types.size())), filter_.types);
     set_start(request.initStart(), cursor_);
-    request.setCredits(event_inbox::credits);
-    auto inbox = std::make_shared<event_inbox>();
-    request.setTo(event_inbox::sink(inbox));
-    subscription_ = request.send().wait(client_.scope()).getSubscription();
-    inbox_ = std::move(inbox);
-    was_served_ = true;
+    request.setDurable(filter_.durable);
+    return request;
   }
 
+  template <class Request>
+  void send(Request& request) {
+    auto inbox = std::make_shared<event_inbox>();
+    request.setTo(event_inbox::sink(inbox));
+    auto reply = request.send().wait(client_.scope());
+    subscription_ = reply.getSubscription();
+    inbox_ = std::move(inbox);
+    was_served_ = true;
+    for (auto text : reply.getWarnings()) warn(filter_, text);
+  }
+
+  void open() {
+    auto events = filter_.all_projects ? client_.bus().eventsRequest().send().getEvents()
+                                       : client_.project(filter_.project).eventsRequest().send().getEvents();
+    if (cache_ != nullptr) {
+      cache_->begin_snapshot();
+      auto request = events.watchRequest();
+      set_list(request.initSubjects(static_cast<unsigned>(filter_.subjects.size())), filter_.subjects);
+      request.setCredits(event_inbox::credits);
+      return send(request);
+    }
+    if (ack_timeout_) {
+      auto request = with_filter(events.workRequest());
+      request.setAckTimeoutMs(static_cast<uint32_t>(std::clamp<int64_t>(ack_timeout_->count(), 0, UINT32_MAX)));
+      request.setPrefetch(1); // the time of further ones would run while they wait
+      return send(request);
+    }
+    auto request = with_filter(events.subscribeRequest());
+    request.setCredits(event_inbox::credits);
+    send(request);
+  }
+
+  resource_cache* cache_ = nullptr;
+  std::optional<std::chrono::milliseconds> ack_timeout_;
   bus_client& client_;
   bool& was_served_;
   size_t untried_; // a member without a quorum closes the connection, like one that does not trust the client
@@ -103,6 +157,24 @@ void tell_gap(const subscription_filter& filter, bus::Delivery::Gap::Reader gap)
   kj::throwFatalException(KJ_EXCEPTION(FAILED, "not_found: " + what));
 }
 
+/// If the connection is lost, the feed notices, and the events come again.
+template <class Request>
+void confirm(bus_client& client, Request& request) {
+  request.send().ignoreResult().catch_([](kj::Exception&&) {}).wait(client.scope());
+}
+
+void acknowledge(bus_client& client, event_feed& feed, bus::Delivery::Reader one) {
+  auto request = feed.subscription().acknowledgeRequest();
+  request.setSeq(one.getAt().getSeq());
+  confirm(client, request);
+}
+
+resource_cache::changes apply_to_cache(resource_cache& cache, bus::Delivery::Reader one) {
+  if (one.isMarker()) return cache.end_snapshot();
+  if (one.isRemoved()) return cache.remove(one.getRemoved());
+  return cache.put(one.isSnapshot() ? one.getSnapshot() : one.getChanged());
+}
+
 } // namespace
 
 void bus_client::subscribe(const subscription_filter& filter, std::string& cursor,
@@ -114,10 +186,53 @@ void bus_client::subscribe(const subscription_filter& filter, std::string& curso
     for (auto one : deliveries) {
       bool more = !one.isEvent() || take(one.getEvent());
       cursor = cursor_at(one);
+      if (!filter.durable.empty()) acknowledge(*this, feed, one);
       if (one.isGap()) tell_gap(filter, one.getGap());
       if (!more) return;
     }
     feed.grant(deliveries.size());
+  }
+}
+
+void bus_client::work(const subscription_filter& filter, const std::function<bool(schema::Event::Reader)>& take,
+                      std::chrono::milliseconds ack_timeout, const std::string& start) {
+  event_feed feed{*this, data_->was_served, data_->address_count, filter, start};
+  feed.work_within(ack_timeout);
+  for (bool more = true; more;) {
+    auto batch = feed.next();
+    for (auto one : batch->getRoot<event_inbox::contents>().asReader().getDeliveries()) {
+      if (!more || one.isBookmark()) continue;
+      if (one.isGap() || run_or_warn(filter, "Event " + cursor_at(one), [&] { more = take(one.getEvent()); })) {
+        acknowledge(*this, feed, one);
+        if (one.isGap()) tell_gap(filter, one.getGap());
+        continue;
+      }
+      auto again = feed.subscription().retryRequest();
+      again.setSeq(one.getAt().getSeq());
+      again.setDelayMs(50 << std::min(one.getAttempt(), 10U));
+      confirm(*this, again);
+    }
+  }
+}
+
+// One key runs between two looks at the watch, so neither starves the other.
+void bus_client::run(const subscription_filter& filter, controller& it) {
+  std::string no_cursor;
+  event_feed feed{*this, data_->was_served, data_->address_count, filter, no_cursor};
+  feed.watch_into(it.cache);
+  for (it.stop = false; !it.stop;) {
+    auto batch = feed.next(it.cache.is_current() ? it.queue.time_to_next() : std::nullopt);
+    for (size_t taken = 0; batch;
+         batch = ++taken < event_inbox::credits ? feed.next(std::chrono::nanoseconds{}) : event_inbox::batch{}) {
+      auto deliveries = batch->getRoot<event_inbox::contents>().asReader().getDeliveries();
+      for (auto one : deliveries)
+        for (const auto& changed : apply_to_cache(it.cache, one))
+          if (auto key = it.key_of(changed); !key.empty()) it.queue.add(key);
+      feed.grant(deliveries.size());
+    }
+    auto key = it.cache.is_current() ? it.queue.take_due() : std::nullopt;
+    if (key)
+      run_or_warn(filter, *key, [&] { it.reconcile(*key); }) ? it.queue.forget_failures(*key) : it.queue.retry(*key);
   }
 }
 

@@ -5,6 +5,7 @@
 
 #include <capnp/rpc-twoparty.h>
 #include <capnp/schema.h>
+#include <chrono>
 #include <functional>
 #include <kj/async-io.h>
 #include <memory>
@@ -14,12 +15,15 @@
 
 namespace troupe {
 
+struct controller;
+
 /// A daemon that is reached by network. The texts are PEM. `address` may list several members of one cluster, separated
 /// by commas: the client uses the first that answers, and the next one when it loses that.
 struct tls_daemon {
   std::string address;            // HOST:PORT, of core.bus_address
   std::string server_certificate; // the one it must show, and no other
   std::string certificate, key;   // who we are: the daemon must trust the certificate
+  std::string token = {};         // of a bearer identity, instead of those two
 };
 
 /// Which events to hear of. Without any member set: all of the project `default`, and the server's own.
@@ -30,6 +34,12 @@ struct subscription_filter {
   /// Told instead of events that the daemon keeps no more, by their first and last number; 0 to LAST: the cursor is of
   /// another log. Without it `subscribe` throws not_found there, once: called again, it goes on after the gap.
   std::function<void(uint64_t from, uint64_t to)> on_gap = {};
+  bool all_projects = false;
+  /// The server keeps the cursor under this name. The `cursor` of `subscribe` is then only where a new one starts, and
+  /// an event can come twice.
+  std::string durable = {};
+  /// Gets subjects that can never match, and failures that are retried. By default they go to standard error.
+  std::function<void(const std::string&)> on_warning = {};
 };
 
 /// A daemon's message bus. One per thread: it brings KJ's event loop for that thread. Calls are made on `bus()` and
@@ -53,6 +63,12 @@ public:
   /// is where the next `subscribe` begins, in a cluster on any member. An event at which `take` throws comes again.
   void subscribe(const subscription_filter& filter, std::string& cursor,
                  const std::function<bool(schema::Event::Reader)>& take);
+  /// The same as one of several workers on `filter.durable`. Each event goes to one of them. It comes again if `take`
+  /// throws, needs more than `ack_timeout`, or does not return because of a crash.
+  void work(const subscription_filter& filter, const std::function<bool(schema::Event::Reader)>& take,
+            std::chrono::milliseconds ack_timeout = std::chrono::seconds{30}, const std::string& start = {});
+  /// Watches the resources of `filter.subjects`, and runs the controller (troupe/controller.hpp) until it stops.
+  void run(const subscription_filter& filter, controller& it);
   /// The cursor of this moment: what is looked up after it and what `subscribe` tells from it on leave nothing out.
   std::string now(const std::string& project = "default");
 
