@@ -132,10 +132,13 @@ outcome<std::unique_ptr<bus_client>> connect(const invocation& call) {
   auto& address = call.text("--server");
   if (address.empty()) return std::make_unique<bus_client>(call.dir + "/bus.socket");
   tls_daemon to{address, {}, {}, {}};
+  if (const auto* token = std::getenv("LXD_AUTH_BEARER_TOKEN"); token != nullptr && call.text("--cert").empty())
+    to.token = token;
   for (auto [option, text] : {std::pair{"--server-cert", &to.server_certificate}, std::pair{"--cert", &to.certificate},
                               std::pair{"--key", &to.key}}) {
     auto read = TRY(read_file_named_by(call, option));
     *text = std::move(read);
+    if (!to.token.empty()) break;
   }
   return std::make_unique<bus_client>(to);
 }
@@ -221,7 +224,8 @@ outcome<void> run_bus_call(const invocation& call) {
   auto arguments = parse_json_text(typed.empty() ? "{}" : typed);
   if (!arguments) return fail(fault::invalid, "The arguments are not valid JSON");
   auto first = steps.begin() + (steps.size() > 1 && steps.front().method == "on" ? 1 : 0);
-  auto own = capnp::Schema::from<bus::Bus>().findMethodByName(first->method) != nullptr;
+  auto own = capnp::Schema::from<bus::Bus>().findMethodByName(first->method) != nullptr &&
+             first->method != "events"; // which is the project's
   auto& project = call.text("--project");
   if (!own) steps.insert(first, {"project", {project.empty() ? "default" : project}});
   return guarded([&]() -> outcome<void> {

@@ -41,8 +41,9 @@ std::string resources_of(const json& operation) {
 std::string own_frame(const std::string& type, const json& frame) {
   if (type == "gap")
     return "-- events " + number(frame, "from") + " to " + number(frame, "to") + " are no longer stored";
-  if (type == "snapshot")
-    return "== " + text_of(frame, "kind") + ' ' + text_of(frame, "project") + '/' + text_of(frame, "name");
+  if (frame.contains("kind"))
+    return (type == "snapshot" ? "==" : type) + ' ' + text_of(frame, "kind") + ' ' + text_of(frame, "project") + '/' +
+           text_of(frame, "name");
   if (type == "error") return "-- " + text_of(frame, "error");
   return "-- " + type + ' ' + text_of(frame, "cursor");
 }

@@ -31,6 +31,7 @@ std::string target_of(const invocation& call, const std::string& project, const 
   if (call.text("--filter").empty() && project != "default") add("project", project); // a filter names its own
   add("since", cursor.empty() ? call.text("--since") : cursor);
   add("snapshot", cursor.empty() && call.flag("--snapshot") ? "1" : "");
+  add("watch", call.flag("--watch") ? "1" : "");
   if (call.flag("--filter") || call.flag("--since") || call.flag("--snapshot") || call.flag("--failover"))
     add("cursors", "portable");
   return target;
@@ -58,7 +59,10 @@ outcome<void> run_monitor(const invocation& call) {
   std::string cursor;
   size_t failures = 0; // since the last frame
   auto print = [&](const std::string& frame) {
-    auto parsed = is_pretty || servers.size() > 1 ? try_parse_json(frame) : nlohmann::json{};
+    auto parsed = is_pretty || servers.size() > 1 || frame.find("\"warnings\":") != std::string::npos
+                      ? try_parse_json(frame)
+                      : nlohmann::json{};
+    if (parsed.contains("warnings")) std::cerr << "Warning: " << listed(parsed, "warnings", "\nWarning: ") << '\n';
     if (parsed.is_object() && parsed.contains("cursor")) cursor = text_of(parsed, "cursor");
     was_served = true;
     failures = 0;

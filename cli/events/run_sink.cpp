@@ -4,6 +4,8 @@
 #include "cli/list/list.hpp"
 #include "cli/list/output.hpp"
 #include "cli/remote/chosen_server.hpp"
+#include "messages/config_key.hpp"
+#include "messages/event_catalog.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
@@ -47,6 +49,7 @@ outcome<json> body_of(const invocation& call) {
   if (auto& typed = call.text("--filter"); !typed.empty()) body["filter"] = split_nonempty(typed, ',');
   if (auto& typed = call.text("--type"); !typed.empty()) body["types"] = split_nonempty(typed, ',');
   if (auto& typed = call.text("--description"); !typed.empty()) body["description"] = typed;
+  for (const auto& one : unmatchable_subjects(words_of(call.text("--filter")))) std::cerr << "Warning: " << one << '\n';
   return body;
 }
 
@@ -64,7 +67,8 @@ constexpr char lag_field[] = "lag", delivered_field[] = "delivered", dead_letter
 
 std::string filter_cell(const json& sink) {
   auto out = listed(sink, "filter", " ");
-  return out.empty() ? ">" : out;
+  bool is_for_people = has_word("mail chat", sink.value("type", "")) && listed(sink, "types", " ").empty();
+  return !out.empty() ? out : is_for_people ? "(failures)" : ">";
 }
 
 std::string sink_state_cell(const json& sink) {
@@ -124,9 +128,17 @@ outcome<void> run_sink_set(const invocation& call) {
 
 outcome<void> run_sink_dead_letters(const invocation& call) {
   auto path = sink_path(call) + "/dead-letters";
+  if (call.flag("--delete") && call.flag("--resend")) return fail(fault::invalid, "--delete excludes --resend");
+  if (call.flag("--resend")) return change_there(call, "POST", path, json::object());
   if (call.flag("--delete")) return change_there(call, "DELETE", path, nullptr);
   auto letters = TRY(get_there(call, path));
   for (auto& letter : letters) std::cout << dump_json(letter) << '\n';
+  return {};
+}
+
+outcome<void> run_sink_test(const invocation& call) {
+  TRY(change_there(call, "POST", sink_path(call) + "/test", json::object()));
+  std::cout << "The receiver has taken the test message\n";
   return {};
 }
 

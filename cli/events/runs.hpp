@@ -13,4 +13,6 @@ outcome<void> run_sink_create(const invocation& call);
 outcome<void> run_sink_set(const invocation& call);
 outcome<void> run_sink_dead_letters(const invocation& call);
 
+outcome<void> run_sink_test(const invocation& call);
+
 } // namespace troupe

@@ -75,10 +75,11 @@ constexpr argument delete_arguments[] = {
     trash_option,
     dry_run_option,
     plan_option};
-constexpr argument wait_arguments[] = {
-    instance_arg,
-    {"STATE", kind::required_positional, "running, stopped, paused, ready, agent or deleted", "", states_to_wait_for},
-    wait_timeout_arg};
+constexpr argument wait_arguments[] = {instance_arg,
+                                       {"STATE", kind::required_positional,
+                                        "running, stopped, paused, ready, agent, deleted, or a condition", "",
+                                        states_to_wait_for},
+                                       wait_timeout_arg};
 
 constexpr argument environment_arg{"--env", kind::texts, "environment variable: NAME=VALUE"};
 constexpr argument user_arg{"--user", kind::number, "user ID to run the command as", "0"};
@@ -232,7 +233,9 @@ constexpr command table[] = {
     {"resume", "Resume paused instances", pause_arguments, run_resume},
     {"wait", "Wait until an instance reaches a state", wait_arguments, run_wait,
      "    troupe wait web agent --timeout 60    until it accepts commands\n"
-     "    troupe wait job stopped\n"},
+     "    troupe wait job stopped\n\n"
+     "Conditions: address, ipv4, ipv6, healthy, unhealthy, crashed, oom-killed, start-failed,\n"
+     "restart-required.\n"},
     {"exec", "Run a command in an instance and return its exit code", exec_arguments, run_exec,
      "    troupe exec web -- systemctl status nginx\n"
      "    troupe exec web --user 1000 --env LANG=C.UTF-8 -- sh -c 'echo $LANG'\n"

@@ -1,3 +1,4 @@
+#include "cli/base/fields.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/instances/columns.hpp"
 #include "cli/instances/runs.hpp"
@@ -64,6 +65,19 @@ std::string snapshots_text(const json& instance) {
   return "Snapshots:\n" + to_text({{"NAME", "TAKEN AT", "STATEFUL"}, rows}, {});
 }
 
+void add_conditions(std::string& out, const json& now) {
+  auto why = text_of(now, "health_message");
+  add(out, "Health", text_of(now, "health") + (why.empty() ? "" : " (" + why + ')'));
+  add(out, "Restart required for", listed(now, "pending_restart", ", "));
+  if (now.at("oom_kills") > 0) add(out, "OOM kills", dump_json(now["oom_kills"]));
+  const auto& last = now.at("last_exit");
+  if (last.is_null() || last.at("cause") == "stop") return;
+  auto number = last.at("cause") == "exit"                               ? ' ' + dump_json(last.at("status"))
+                : last.at("cause") == "signal" && last.at("signal") != 0 ? ' ' + dump_json(last["signal"])
+                                                                         : "";
+  add(out, "Last exit", text_of(last, "cause") + number + ", " + local_time(text_of(last, "time")));
+}
+
 std::string info_text(const json& instance) {
   std::string out, used;
   add(out, "Name", instance.value("name", ""));
@@ -77,6 +91,7 @@ std::string info_text(const json& instance) {
     add(out, "Accelerator", state.value("accelerator", ""));
   add(out, "Created", cell(instance, 'c'));
   add(out, "Last used", cell(instance, 'l'));
+  if (instance.contains("conditions")) add_conditions(out, instance["conditions"]);
   add(used, "  Processes", cell(instance, 'N'));
   add(used, "  Disk", cell(instance, 'D'));
   add(used, "  CPU", cell(instance, 'u'));

@@ -3,6 +3,7 @@
 #include "cli/base/interrupt.hpp"
 #include "cli/http/event_stream.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/config_key.hpp"
 #include "messages/far_time.hpp"
 #include "messages/json_text.hpp"
 
@@ -33,6 +34,35 @@ bool has_agent(const remote& on, const std::string& path, const json& instance) 
   return there;
 }
 
+// An instance without a probe would never be healthy.
+outcome<bool> has_condition(const json& instance, const std::string& wanted) {
+  if (!instance.contains("conditions"))
+    return fail(fault::unsupported, "The server does not report this condition; upgrade it");
+  const auto& now = instance["conditions"];
+  if (wanted == "start-failed") return instance.contains("start_error");
+  if (wanted == "oom-killed") return now.at("oom_kills") > 0;
+  if (wanted == "restart-required") return !now.at("pending_restart").empty();
+  if (const auto& last = now.at("last_exit"); wanted == "crashed")
+    return instance.at("status") == "Stopped" && !last.is_null() &&
+           (last.at("status") != 0 || !has_word("stop poweroff exit", last.value("cause", "")));
+  if (wanted.ends_with("healthy")) {
+    for (const auto* key : {"health.command", "health.tcp", "health.http"})
+      if (instance.at("expanded_config").contains(key)) return now.at("health") == wanted;
+    return fail(fault::invalid, "It has no health probe; set health.command, health.tcp or health.http");
+  }
+  return std::ranges::any_of(now.at("addresses"), [&](const json& one) {
+    return wanted == "address" || (one.value("address", "").find(':') != std::string::npos) == (wanted == "ipv6");
+  });
+}
+
+std::string unmet_text(const std::string& state) {
+  if (has_word("address ipv4 ipv6", state))
+    return state == "address" ? "has no address" : "has no IP" + state.substr(2) + " address";
+  if (has_word("crashed oom-killed start-failed restart-required", state))
+    return "has not reached the condition " + state;
+  return "is not " + (state == "agent" ? "ready for commands" : state);
+}
+
 outcome<bool> is_in_state(const remote& on, const std::string& path, const std::string& wanted) {
   auto instance = on.at.get(on.url(path));
   if (!instance && instance.error().code == fault::not_found && wanted == "deleted") return true;
@@ -43,7 +73,8 @@ outcome<bool> is_in_state(const remote& on, const std::string& path, const std::
   if (wanted == "stopped") return status == "Stopped";
   if (wanted == "paused") return status == "Frozen";
   if (wanted == "ready") return status == "Ready";
-  return wanted == "agent" && runs && has_agent(on, path, *instance);
+  if (wanted == "agent") return runs && has_agent(on, path, *instance);
+  return wanted == "deleted" ? false : has_condition(*instance, wanted);
 }
 
 } // namespace
@@ -61,7 +92,11 @@ outcome<void> wait_for_state(const remote& on, const interrupt& stop, const std:
     auto event = try_parse_json(text);
     auto source = event.is_object() ? event.value("/metadata/source"_json_pointer, "") : "";
     source.resize(std::min(source.size(), source.find('?')));
-    return source != path || look();
+    if (source != path) return true;
+    // A restart may have ended these conditions before the next look.
+    there = has_word("crashed oom-killed start-failed unhealthy", state) &&
+            event["metadata"]["action"] == "instance-" + state;
+    return !*there && look();
   };
   auto heard = read_messages(here.at.http(), "/1.0/events?type=lifecycle&project=" + percent_encoded(on.project), look,
                              take, timeout_s < 0 ? -1 : bounded_wait(timeout_s).count() * 1000);
@@ -69,8 +104,8 @@ outcome<void> wait_for_state(const remote& on, const interrupt& stop, const std:
   if (*there) return {};
   if (heard) return fail(fault::internal, "The event stream ended");
   if (heard.error().code != fault::timed_out) return heard;
-  return fail(fault::timed_out, instance + " is not " + (state == "agent" ? "ready for commands" : state) + " after " +
-                                    std::to_string(timeout_s) + " seconds");
+  return fail(fault::timed_out,
+              instance + ' ' + unmet_text(state) + " after " + std::to_string(timeout_s) + " seconds");
 }
 
 } // namespace troupe

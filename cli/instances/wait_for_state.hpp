@@ -7,7 +7,8 @@ namespace troupe {
 class interrupt;
 
 /// What `--wait` and `troupe wait` take.
-inline constexpr const char* states_to_wait_for = "running stopped paused ready agent deleted";
+inline constexpr const char* states_to_wait_for = "running stopped paused ready agent deleted address ipv4 ipv6 "
+                                                  "healthy unhealthy crashed oom-killed start-failed restart-required";
 
 /// Waits until an instance is in a state: events tell when to look. "agent": commands can be run in it, which takes a
 /// virtual machine a while. `timeout_s`: -1 for ever.

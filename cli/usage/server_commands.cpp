@@ -136,6 +136,7 @@ constexpr argument monitor_arguments[] = {
     {"--filter", text, "only these subjects: PROJECT.KIND.NAME.VERB, with * and > (comma-separated)"},
     {"--since", text, "first replay the events after this cursor, or from the \"beginning\""},
     {"--snapshot", flag, "first print the existing resources"},
+    {"--watch", flag, "print the existing resources, and then each changed one, instead of events"},
     {"--failover", text, "remotes of other cluster members, at which to continue if one is lost (comma-separated)"},
     {"-f,--format", text, "json (one object per line) or pretty", "json", "json pretty"},
 };
@@ -198,7 +199,7 @@ constexpr argument sink_arguments[] = {sink};
 
 constexpr argument sink_create_arguments[] = {
     sink,
-    {"TYPE", required_positional, "file, webhook, nats, loki or syslog"},
+    {"TYPE", required_positional, "file, webhook, nats, loki, syslog, mail, chat or otlp"},
     {"SETTINGS", words, "KEY=VALUE; KEY=@FILE reads the value from a file"},
     {"--filter", text, "only these subjects: PROJECT.KIND.NAME.VERB, with * and > (comma-separated)"},
     {"--type", text,
@@ -219,6 +220,7 @@ constexpr argument sink_set_arguments[] = {
 constexpr argument dead_letters_arguments[] = {
     sink,
     {"--delete", flag, "delete the events instead of showing them"},
+    {"--resend", flag, "send the events again, and delete those that the receiver takes"},
 };
 
 constexpr argument certificate_arguments[] = {
@@ -389,9 +391,10 @@ constexpr command table[] = {
     {"audit", "Check the server for insecure settings", audit_arguments, run_audit, "", here},
     {"sink list", "List event sinks with their lag and last error", list_arguments, run_sink_list, "", here},
     {"sink show", "Show a sink and its state", sink_arguments, run_sink_show, "", here},
-    {"sink create", "Create a sink that sends events to a file, a webhook, NATS, Loki or syslog", sink_create_arguments,
+    {"sink create", "Create a sink that sends events to a file, another system or people", sink_create_arguments,
      run_sink_create, "", here},
     {"sink set", "Change the given settings of a sink", sink_set_arguments, run_sink_set, "", here},
+    {"sink test", "Send a test message through a sink", sink_arguments, run_sink_test, "", here},
     {"sink delete", "Delete a sink", sink_arguments, of<sink_kind, delete_resource>, "", here},
     {"sink dead-letters", "Show the events that a receiver refused, one JSON object per line", dead_letters_arguments,
      run_sink_dead_letters, "", here},
