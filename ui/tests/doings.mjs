@@ -271,6 +271,9 @@ scene("volumes, pools, networks with their leases, profiles, projects, images an
   await page.waitForURL(/project=team/);
   await make("readers", "Create sink", { Name: "log", Type: "file" });
   await shows(page, "delivering");
+  await button(page, "Send test message").click();
+  await apply(page, "Send test message");
+  assert.match(await readFile(`${stage.dir}/sinks/log.jsonl`, "utf8"), /sink-tested/);
 
   await goTo(page, "images");
   await choose(page, "Actions for busybox", "Add alias");

@@ -69,6 +69,13 @@ export interface Instance extends Configured {
   created_at: string;
   last_used_at: string;
   start_error?: string;
+  conditions?: {
+    health: string;
+    health_message: string;
+    oom_kills: number;
+    pending_restart: string[];
+    last_exit: { cause: string; status: number; signal: number } | null;
+  };
 }
 
 export interface Card {

@@ -4,7 +4,7 @@ import type { Change } from "./change";
 import { queryLine } from "./commands";
 import type { Thing } from "./things";
 
-function jobRequest(title: string, url: string, body: object, unplanned: string, method = "POST"): Change {
+export function jobRequest(title: string, url: string, body: object, unplanned: string, method = "POST"): Change {
   const request = { method, url, body };
   return { ...request, title, unplanned, commands: [queryLine(request)] };
 }

@@ -69,7 +69,7 @@ function parseTyped(text: string): unknown {
 }
 
 const readOnlyField =
-  /^(name|type|driver|project|pool|location|locations|managed|status|status_code|used_by|content_type|fingerprint|filename|size|cached|aliases|architecture|update_source|release_types|listen_address|target_\w+|s3_url|identities|identity_provider_groups|secrets|server_name|url|database|message|start_error|expanded_\w+|\w+_at|access_entitlements|x-.*)$/;
+  /^(name|type|driver|project|pool|location|locations|managed|status|status_code|used_by|content_type|fingerprint|filename|size|cached|aliases|architecture|update_source|release_types|listen_address|target_\w+|s3_url|identities|identity_provider_groups|secrets|server_name|url|database|message|start_error|conditions|expanded_\w+|\w+_at|access_entitlements|x-.*)$/;
 
 /** Why cloud-init would reject or ignore the value of this key; empty if it would not. */
 export function cloudInitProblem(key: string, text: string): string {

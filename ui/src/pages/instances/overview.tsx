@@ -11,6 +11,7 @@ import { href } from "../../widgets/router";
 import { ofInstance } from "../activity/timeline";
 import { marksOf, UsageCharts, useUsage } from "../usage";
 import { mayDo } from "./actions";
+import { ConditionNotices } from "./conditions";
 import { type DailyJob, dailyAction } from "./daily_forms";
 import { cardsOf, isMachine, isUp, measuresOf, memoryLimit, rootDisk, stateOf, Tags, typeText } from "./facts";
 
@@ -96,6 +97,7 @@ export function Overview({ instance }: { instance: Instance }) {
   const used = state?.disk?.[rootName]?.usage ?? 0;
   return (
     <>
+      <ConditionNotices instance={instance} />
       {instance.status === "Stopped" && instance.start_error && (
         <Notice tone="bad">The last start failed: {instance.start_error}</Notice>
       )}
