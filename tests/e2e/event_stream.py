@@ -17,12 +17,14 @@ class Refused(Exception):
 class EventStream:
     """A websocket on /1.0/events over the daemon's unix socket: iterate over it for frames (dicts)."""
 
-    def __init__(self, directory, timeout=None, **parameters):
-        self.socket = socket.socket(socket.AF_UNIX)
+    def __init__(self, directory, timeout=None, connection=None, **parameters):
+        """`connection`: an open one, in place of the socket in `directory`."""
+        self.socket = connection or socket.socket(socket.AF_UNIX)
         self.socket.settimeout(timeout)
         self.buffer = bytearray()
         try:
-            self.socket.connect(os.path.join(directory, "unix.socket"))
+            if not connection:
+                self.socket.connect(os.path.join(directory, "unix.socket"))
             self._shake_hands("/1.0/events?" + urllib.parse.urlencode(parameters))
         except BaseException:
             self.socket.close()
@@ -51,6 +53,9 @@ class EventStream:
     def acknowledge(self, cursor):
         """Durable subscriptions: everything up to and with this frame is done."""
         self._send(TEXT, json.dumps({"ack": cursor}).encode())
+
+    def retry(self, cursor, delay):
+        self._send(TEXT, json.dumps({"retry": cursor, "delay": delay}).encode())
 
     def _shake_hands(self, target):
         key = base64.b64encode(os.urandom(16)).decode()

@@ -24,20 +24,22 @@ def problems(value, schema, at=""):
     schema = resolved(schema)
     if "anyOf" in schema:
         return min((problems(value, each, at) for each in schema["anyOf"]), key=len)
+    if len(schema.get("allOf", [])) == 1:
+        return problems(value, schema["allOf"][0], at)
     if "allOf" in schema:
         schema = {"type": "object", "properties": {name: field for each in schema["allOf"] for name, field in resolved(each)["properties"].items()}}
     if value is None:
-        return [] if schema.get("nullable") else [f"{at} is null"]
+        return [] if schema.get("nullable") or "type" not in schema else [f"{at} is null"]
     if "type" in schema and type(value) not in TYPES[schema["type"]] or value not in schema.get("enum", [value]):
         return [f"{at} is {value!r:.200}, not {schema.get('enum', schema['type'])}"]
     if "items" in schema:
         return [problem for each in value for problem in problems(each, schema["items"], f"{at}[]")]
     if "properties" not in schema and "additionalProperties" not in schema:
         return []
-    found = []
+    found = [f"{at}.{name} is missing" for name in schema.get("required", []) if name not in value]
     for name, each in value.items():
         field = schema.get("properties", {}).get(name, schema.get("additionalProperties"))
-        found += problems(each, field, f"{at}.{name}") if field else [f"{at}.{name} is not documented"]
+        found += problems(each, field, f"{at}.{name}") if field is not None else [f"{at}.{name} is not documented"]
     return found
 
 
@@ -78,7 +80,8 @@ class Responses(DaemonTest):
                         self.check("GET", f"{url}/{last}{query}")
 
     def test_the_check_finds_differences(self):
-        schema = {"$ref": "#/components/schemas/Warning"}
+        self.assertIn(".uuid is missing", problems({}, {"$ref": "#/components/schemas/Warning"}))
+        schema = DOCUMENT["components"]["schemas"]["Warning"] | {"required": []}
         self.assertEqual(problems({"count": 1, "severity": "low"}, schema), [])
         for wrong in ({"count": "1"}, {"count": None}, {"severity": "grave"}, {"other": 1}):
             self.assertEqual(len(problems(wrong, schema)), 1, wrong)

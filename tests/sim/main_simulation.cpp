@@ -9,6 +9,7 @@
 #include "tests/sim/loss_round.hpp"
 #include "tests/sim/scripted_cases.hpp"
 #include "tests/sim/setup.hpp"
+#include "tests/sim/watcher.hpp"
 
 #include <cstring>
 #include <fstream>
@@ -63,7 +64,7 @@ struct log_to_trace final : spdlog::sinks::base_sink<std::mutex> {
   void sink_it_(const spdlog::details::log_msg& entry) override {
     std::string line{entry.payload.begin(), entry.payload.end()};
     trace("* log: " + line);
-    require(!line.starts_with("Internal error"), line);
+    require(!line.starts_with("Internal error") && !line.starts_with("The event catalog lacks"), line);
   }
   void flush_() override {}
 };
@@ -71,7 +72,9 @@ struct log_to_trace final : spdlog::sinks::base_sink<std::mutex> {
 void follow_script() {
   chosen_scenario() = {.has_cloud = true};
   form_cluster();
+  start_watcher();
   run_scripted_cases();
+  check_watcher();
   std::printf("passed: %016lx script\n", hash_of_run());
 }
 
@@ -81,6 +84,7 @@ void print_success(const std::string& succeeded) {
 
 void simulate(uint64_t seed) {
   form_cluster();
+  start_watcher();
   auto end = now() + 25s;
   bool have_faults_ended = false;
   start_fiber(nullptr, [&] {
@@ -90,6 +94,7 @@ void simulate(uint64_t seed) {
   auto requests = run_workload(end);
   wait_until([&] { return have_faults_ended; }, 1h);
   check_final_state(requests);
+  check_watcher();
   std::printf("passed: %016lx", hash_of_run());
   for (auto& one : requests)
     if (one.told == request_record::result::succeeded) std::printf(" %s", one.verb.c_str());
