@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("actors");
+$Lang.goImport("troupe/schema/actors");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("ActorsSchema");
 using Json = import "json.capnp";
 
 struct Actor {

@@ -4,6 +4,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::guest");
+using Lang = import "languages.capnp";
+$Lang.goPackage("agent");
+$Lang.goImport("troupe/schema/agent");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("AgentSchema");
 using Json = import "json.capnp";
 using Error = import "error.capnp".Error;
 using FileJob = import "helper.capnp".FileJob;

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("apply");
+$Lang.goImport("troupe/schema/apply");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("ApplySchema");
 using Json = import "json.capnp";
 using FieldChange = import "event.capnp".FieldChange;
 

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("backup");
+$Lang.goImport("troupe/schema/backup");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("BackupSchema");
 using Json = import "json.capnp";
 
 struct BackupSpec {

@@ -10,6 +10,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::bus");
+using Lang = import "languages.capnp";
+$Lang.goPackage("bus");
+$Lang.goImport("troupe/schema/bus");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("BusSchema");
 using Json = import "json.capnp";
 using Node = import "/capnp/schema.capnp".Node;
 using Acl = import "network_acl.capnp";

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("certificate");
+$Lang.goImport("troupe/schema/certificate");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("CertificateSchema");
 using Json = import "json.capnp";
 
 struct Certificate {

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("cloud");
+$Lang.goImport("troupe/schema/cloud");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("CloudSchema");
 using Clu = import "cluster.capnp";
 using Json = import "json.capnp";
 

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("cluster");
+$Lang.goImport("troupe/schema/cluster");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("ClusterSchema");
 using Json = import "json.capnp";
 
 struct MemberSpec {

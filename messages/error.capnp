@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("fault");
+$Lang.goImport("troupe/schema/error");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("ErrorSchema");
 
 struct Error {
   code    @0 :UInt16;    # troupe::fault

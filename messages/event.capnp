@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("event");
+$Lang.goImport("troupe/schema/event");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("EventSchema");
 using Json = import "json.capnp";
 using Principal = import "principal.capnp".Principal;
 

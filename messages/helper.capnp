@@ -5,6 +5,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("helper");
+$Lang.goImport("troupe/schema/helper");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("HelperSchema");
 using Json = import "json.capnp";
 using Error = import "error.capnp".Error;
 

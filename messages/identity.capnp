@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("identity");
+$Lang.goImport("troupe/schema/identity");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("IdentitySchema");
 using Json = import "json.capnp";
 
 struct Permission {

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("image");
+$Lang.goImport("troupe/schema/image");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("ImageSchema");
 using Json = import "json.capnp";
 using InstanceType = import "instance.capnp".InstanceType;
 

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("instance");
+$Lang.goImport("troupe/schema/instance");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("InstanceSchema");
 using Json = import "json.capnp";
 
 enum InstanceType { container @0; virtualMachine @1 $Json.name("virtual-machine"); }

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("job");
+$Lang.goImport("troupe/schema/job");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("JobSchema");
 using Json = import "json.capnp";
 
 struct JobSpec {

@@ -4,6 +4,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("json");
+$Lang.goImport("troupe/schema/json");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("JsonSchema");
 
 annotation name @0xb34808ee25572c5f (field, enumerant) :Text;      # the JSON name, where the rule above does not give it
 annotation omitEmpty @0x81b8448197bad408 (field) :Void;            # left out when zero, empty or false

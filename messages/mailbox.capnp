@@ -5,6 +5,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::mail");
+using Lang = import "languages.capnp";
+$Lang.goPackage("mailbox");
+$Lang.goImport("troupe/schema/mailbox");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("MailboxSchema");
 using Json = import "json.capnp";
 using Error = import "error.capnp".Error;
 using VolumePut = import "storage.capnp".VolumePut;

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::bus");
+using Lang = import "languages.capnp";
+$Lang.goPackage("member_bus");
+$Lang.goImport("troupe/schema/member_bus");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("MemberBusSchema");
 using Calls = import "member_calls.capnp";
 
 interface MemberBus {

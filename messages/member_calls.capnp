@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("member_calls");
+$Lang.goImport("troupe/schema/member_calls");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("MemberCallsSchema");
 using Cloud = import "cloud.capnp";
 using Clu = import "cluster.capnp";
 using Inst = import "instance.capnp";

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::mail");
+using Lang = import "languages.capnp";
+$Lang.goPackage("move_guard");
+$Lang.goImport("troupe/schema/move_guard");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("MoveGuardSchema");
 
 struct MoveBegan {
   operation    @0 :Text;

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("network");
+$Lang.goImport("troupe/schema/network");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("NetworkSchema");
 using Json = import "json.capnp";
 using Instance = import "instance.capnp";
 

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("network_acl");
+$Lang.goImport("troupe/schema/network_acl");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("NetworkAclSchema");
 using Json = import "json.capnp";
 
 struct NetworkAclRule {

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("network_forward");
+$Lang.goImport("troupe/schema/network_forward");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("NetworkForwardSchema");
 using Json = import "json.capnp";
 
 struct NetworkForwardPort {

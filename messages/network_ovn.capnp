@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("network_ovn");
+$Lang.goImport("troupe/schema/network_ovn");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("NetworkOvnSchema");
 using Json = import "json.capnp";
 
 struct NetworkPeer {

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("network_status");
+$Lang.goImport("troupe/schema/network_status");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("NetworkStatusSchema");
 using Json = import "json.capnp";
 
 struct NetworkPort {

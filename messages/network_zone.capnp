@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("network_zone");
+$Lang.goImport("troupe/schema/network_zone");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("NetworkZoneSchema");
 using Json = import "json.capnp";
 
 struct NetworkZone { name @0 :Text; description @1 :Text; config @2 :List(Json.KeyValue) $Json.map; }

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("operation");
+$Lang.goImport("troupe/schema/operation");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("OperationSchema");
 using Json = import "json.capnp";
 using Principal = import "principal.capnp".Principal;
 using Error = import "error.capnp".Error;

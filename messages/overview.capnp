@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("overview");
+$Lang.goImport("troupe/schema/overview");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("OverviewSchema");
 using Json = import "json.capnp";
 
 struct Overview {

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("placement");
+$Lang.goImport("troupe/schema/placement");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("PlacementSchema");
 using Json = import "json.capnp";
 
 struct PlacementGroup {

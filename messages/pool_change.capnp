@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::mail");
+using Lang = import "languages.capnp";
+$Lang.goPackage("pool_change");
+$Lang.goImport("troupe/schema/pool_change");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("PoolChangeSchema");
 
 struct PoolChangeStep {
   project @0 :Text;

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("preparation");
+$Lang.goImport("troupe/schema/preparation");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("PreparationSchema");
 
 struct Preparation {
   id    @0 :Text;            # of this boot

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("principal");
+$Lang.goImport("troupe/schema/principal");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("PrincipalSchema");
 using Json = import "json.capnp";
 
 struct Principal {

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("profile");
+$Lang.goImport("troupe/schema/profile");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("ProfileSchema");
 using Json = import "json.capnp";
 
 struct ProfileSpec {

@@ -2,6 +2,11 @@
 # What a replication job knows of an instance or volume that it has created. No request can change it.
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("replica");
+$Lang.goImport("troupe/schema/replica");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("ReplicaSchema");
 
 struct ReplicaState {
   job           @0 :Text;

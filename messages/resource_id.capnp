@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("resource_id");
+$Lang.goImport("troupe/schema/resource_id");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("ResourceIdSchema");
 using Json = import "json.capnp";
 
 struct ResourceId {

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("server");
+$Lang.goImport("troupe/schema/server");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("ServerSchema");
 using Json = import "json.capnp";
 
 struct Server {

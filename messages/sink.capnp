@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("sink");
+$Lang.goImport("troupe/schema/sink");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("SinkSchema");
 using Json = import "json.capnp";
 
 struct SinkSpec {

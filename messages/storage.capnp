@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("storage");
+$Lang.goImport("troupe/schema/storage");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("StorageSchema");
 using Json = import "json.capnp";
 
 struct PoolSpec {

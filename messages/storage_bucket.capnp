@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("storage_bucket");
+$Lang.goImport("troupe/schema/storage_bucket");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("StorageBucketSchema");
 using Json = import "json.capnp";
 
 struct StorageBucket {

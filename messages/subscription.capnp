@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("subscription");
+$Lang.goImport("troupe/schema/subscription");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("SubscriptionSchema");
 using Event = import "event.capnp".Event;
 
 struct DurableSubscription {

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("trash");
+$Lang.goImport("troupe/schema/trash");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("TrashSchema");
 using Json = import "json.capnp";
 
 struct TrashEntry {

@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("volume_snapshot");
+$Lang.goImport("troupe/schema/volume_snapshot");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("VolumeSnapshotSchema");
 using Json = import "json.capnp";
 
 struct VolumeSnapshotSpec {

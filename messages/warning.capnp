@@ -3,6 +3,11 @@
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::schema");
+using Lang = import "languages.capnp";
+$Lang.goPackage("warning");
+$Lang.goImport("troupe/schema/warning");
+$Lang.javaPackage("troupe.schema");
+$Lang.javaClass("WarningSchema");
 using Json = import "json.capnp";
 
 struct Warning {
