@@ -177,6 +177,17 @@ class ProgramsTest(HttpsTest):
 
         asyncio.run(go())
 
+    def test_a_record_names_its_children(self):
+        client = self.client()
+        document = {"profiles": [{"name": "applied"}]}
+
+        async def go():
+            parent = await (await client.api.post_apply({"document": document})).wait()
+            child, = parent.children
+            self.assertEqual((await client.operation(child).view()).parent, parent.id)
+
+        asyncio.run(go())
+
     def test_what_fails_is_told_in_the_daemons_words(self):
         client, name = self.client(), self.made("failed")
 

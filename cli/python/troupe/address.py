@@ -13,7 +13,6 @@ from urllib.parse import urlsplit
 
 from .errors import Error, Gone
 
-HTTPS_PORT = 8443
 LINE_BYTES_MAX = 1 << 16
 TCP_USER_TIMEOUT = 18  # the type stubs of older mypy releases lack it
 
@@ -35,6 +34,19 @@ MEMBER_CONNECT_SECONDS = 5
 
 Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 File = str | os.PathLike[str]
+
+
+@dataclass(frozen=True)
+class Listener:
+    """The form of the addresses of one API, and their defaults."""
+
+    scheme: str
+    port: int
+    socket: str
+
+
+REST = Listener("https://", 8443, "unix.socket")
+BUS = Listener("tls://", 8447, "bus.socket")
 
 
 @dataclass
@@ -85,32 +97,33 @@ class Address:
             writer.get_extra_info("socket").setsockopt(*option)
         shown = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
         if self.server_certificate not in (None, shown):
-            writer.close()
+            writer.transport.abort()
             raise Error(f"{self.where} presents a different certificate than expected")
         return reader, writer
 
 
-def default_socket() -> str:
-    return os.path.join(os.environ.get("TROUPE_DIR", "/var/lib/troupe"), "unix.socket")
+def default_socket(listener: Listener = REST) -> str:
+    return os.path.join(os.environ.get("TROUPE_DIR", "/var/lib/troupe"), listener.socket)
 
 
-def address_of(urls: str | Sequence[str] | None, certificate: File | None, key: File | None, server_certificate: File | None) -> Address:
+def address_of(urls: str | Sequence[str] | None, certificate: File | None, key: File | None, server_certificate: File | None,
+               listener: Listener = REST) -> Address:
     """Of one daemon, or of several members of a cluster."""
     if urls is None or isinstance(urls, str):
-        return _address_of(urls, certificate, key, server_certificate)
+        return _address_of(urls, certificate, key, server_certificate, listener)
     if not urls:
         raise ValueError("The list of addresses is empty")
-    first, *others = (_address_of(url, certificate, key, server_certificate) for url in urls)
+    first, *others = (_address_of(url, certificate, key, server_certificate, listener) for url in urls)
     first.others = others
     return first
 
 
-def _address_of(url: str | None, certificate: File | None, key: File | None, server_certificate: File | None) -> Address:
-    """`url`: https://HOST:PORT, or a socket's path, also as unix:PATH; None: the daemon's usual socket."""
-    if url is None or not url.startswith("https://"):
+def _address_of(url: str | None, certificate: File | None, key: File | None, server_certificate: File | None, listener: Listener) -> Address:
+    """`url`: SCHEME://HOST:PORT, or a socket's path, also as unix:PATH; None: the daemon's usual socket."""
+    if url is None or not url.startswith(listener.scheme):
         if certificate or key or server_certificate:
-            raise ValueError("Certificates require an https:// address")
-        path = (url or default_socket()).removeprefix("unix:")
+            raise ValueError(f"Certificates require an address that starts with {listener.scheme}")
+        path = (url or default_socket(listener)).removeprefix("unix:")
         return Address(where="/" + path.lstrip("/") if path.startswith("//") else path, host="unix")
     parts = urlsplit(url)
     if not parts.hostname:
@@ -125,4 +138,4 @@ def _address_of(url: str | None, certificate: File | None, key: File | None, ser
         tls.verify_mode = ssl.CERT_NONE
     if certificate is not None:
         tls.load_cert_chain(certificate, key)
-    return Address(url, parts.hostname, parts.port or HTTPS_PORT, tls, expected)
+    return Address(url, parts.hostname, parts.port or listener.port, tls, expected)

@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import contextlib
 import json
-from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Any
 
 from . import http
 from .address import File, address_of
 from .api import Api
+from .channel import Channel, Query, WebsocketChannel
 from .errors import Error
-from .events import NO_EVENTS, Event, event_of, frames
-from .operations import Operation
+from .operations import Operation, id_in
 from .pauses import Pauses
+from .subscriber import Subscriber
 
 
-class Client:
+class Client(Subscriber):
     """A daemon. It keeps no connection: any number of tasks may share it, and a restart of the daemon does not harm it.
 
     `address` is a socket's path or https://HOST:PORT; None: /var/lib/troupe/unix.socket, or that of $TROUPE_DIR. Files are PEM.
@@ -36,10 +37,10 @@ class Client:
         return (await self._call(method, path, body, query or {})).get("metadata")
 
     async def begin(self, method: str, path: str, body: Any = None, *, query: Mapping[str, str] | None = None,
-                    idempotency_key: str | None = None) -> Operation:
+                    idempotency_key: str | None = None, traceparent: str = "") -> Operation:
         """For calls that begin an operation: its handle, as soon as the daemon has it on disk. With a key it is begun once however
-        often it is sent, so that a lost connection is no reason to wonder."""
-        headers = {"Idempotency-Key": idempotency_key} if idempotency_key else {}
+        often it is sent, so that a lost connection is no reason to wonder. With `traceparent`, it becomes a span of that trace."""
+        headers = {name: value for name, value in (("Idempotency-Key", idempotency_key), ("traceparent", traceparent)) if value}
         pauses = Pauses(self.address)
         while True:
             try:
@@ -51,36 +52,18 @@ class Client:
                 await pauses.after(why)
         if not said.get("operation"):
             raise Error(f"{method} {path} does not start an operation: use request()")
-        return self.operation(said["operation"].split("?")[0].rsplit("/", 1)[1])
+        return self.operation(id_in(said["operation"]))
 
     def operation(self, id: str) -> Operation:
         return Operation(self, id)
 
-    async def events(self, filter: str | Iterable[str] = (), *, since: str = "", types: Iterable[str] = (),
-                     durable: str = "") -> AsyncGenerator[Event, None]:
-        """Every event after the cursor, once and in order, for as long as it is asked; over restarts of the daemon too.
-
-        `filter`: subjects PROJECT.KIND.NAME.VERB with * and >; without one, the client's project and the server's own. `since`: a
-        cursor or "beginning"; without it, from now on. `durable`: the daemon keeps the position under this name, and takes an
-        event for done when the next one is asked for: the one at which a program leaves the loop comes again.
-        Raises `Gap` where events are not kept any more."""
-        subjects = filter if isinstance(filter, str) else ",".join(filter)
-        query = {"filter": subjects or ">"} if subjects or durable else {"project": self.project}
-        if kinds := ",".join(types):
-            query["type"] = kinds
-        cursor = since
-        async with contextlib.aclosing(frames(self.address, query, since, durable)) as log:
-            async for frame in log:
-                cursor = frame.get("cursor", cursor)
-                if frame["type"] not in NO_EVENTS:
-                    yield event_of(frame, cursor)
-
-    async def now(self) -> str:
-        """The cursor of this moment. What is looked up after it, and `events` from it on, leave nothing out."""
-        async with contextlib.aclosing(frames(self.address, {"project": self.project}, "")) as log:
-            async for frame in log:
-                return str(frame["cursor"])
-        raise AssertionError("frames() ends by an exception only")
+    @contextlib.asynccontextmanager
+    async def open_channel(self, query: Query) -> AsyncIterator[Channel]:
+        if query.keys() & {"watch", "worker"}:  # an older daemon would ignore these parameters
+            if "troupe_watch" not in (await self.request("GET", "/1.0"))["api_extensions"]:
+                raise Error('Watches and workers need the API extension "troupe_watch"; upgrade the server', 400)
+        async with http.websocket(self.address, http.target_of("/1.0/events", query)) as stream:
+            yield WebsocketChannel(stream)
 
     async def _call(self, method: str, path: str, body: Any, query: Mapping[str, str], headers: Mapping[str, str] | None = None) -> dict[str, Any]:
         if "project=" not in path and "project" not in query and self.project != "default":

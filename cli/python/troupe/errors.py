@@ -13,6 +13,10 @@ class Gone(Error):
     """There is no daemon, or it has gone in the middle of a call."""
 
 
+class Interrupted(Error):
+    """The daemon has ended a subscription, and asks the client to subscribe again."""
+
+
 class Gap(Error):
     """These events are not kept any more; `client.events(since=gap.cursor)` goes on after them. `first` is 0 if the cursor was
     of another event log: then nobody knows how many there were."""

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from collections.abc import AsyncGenerator, Mapping
 from dataclasses import dataclass
-from datetime import datetime
-from typing import Any
+from datetime import datetime, timezone
+from typing import TYPE_CHECKING, Any, NoReturn, cast
 
-from .address import Address
+from .channel import Channel, Frame, Query, Transport, received
 from .errors import Error, Gap
-from .http import TRY_AGAIN, target_of, websocket
 from .pauses import Pauses
 
-Frame = dict[str, Any]
-NO_EVENTS = {"snapshot", "marker", "bookmark"}
+if TYPE_CHECKING:
+    from .event_types import Lifecycle
 
 
 @dataclass(frozen=True)
@@ -21,11 +20,17 @@ class Event:
     """`metadata` is what LXD's clients get; of a lifecycle event it has the members that are properties here."""
 
     cursor: str  # give it as `since` to go on after this event; in a cluster at any member
-    type: str  # lifecycle, operation, security, logging
-    time: datetime
+    type: str  # lifecycle, operation, security, logging; on request snapshot and marker
+    time: datetime  # of a snapshot or marker: when it was received
     project: str
     member: str  # the server it happened on
     metadata: Mapping[str, Any]
+    resource_id: str = ""
+    resource_version: int = 0
+    operation: str = ""  # the ID of the operation that caused it
+    attempt: int = 1  # for a worker: higher if the event is delivered again
+    kind: str = ""  # of a snapshot, as is the name
+    name: str = ""
 
     @property
     def action(self) -> str:
@@ -42,14 +47,26 @@ class Event:
         return self.metadata.get("context") or {}
 
     @property
+    def changes(self) -> list[Mapping[str, Any]]:
+        """The `path`, `old` and `new` of each changed value, if the reader has asked for them."""
+        return list(self.metadata.get("changes", ()))
+
+    @property
+    def typed(self) -> Lifecycle:
+        """The action, source and context. After a comparison of the action, a type checker knows the fields of the context."""
+        return cast("Lifecycle", {"action": self.action, "source": self.source, "context": self.context})
+
+    @property
     def username(self) -> str:
         """Who asked for it; empty: nobody did."""
         return str((self.metadata.get("requestor") or {}).get("username", ""))
 
 
 def event_of(frame: Frame, cursor: str) -> Event:
-    return Event(frame.get("cursor", cursor), frame["type"], datetime.fromisoformat(frame["timestamp"]),
-                 frame.get("project", ""), frame.get("location", ""), frame.get("metadata") or {})
+    time = datetime.fromisoformat(frame["timestamp"]) if "timestamp" in frame else datetime.now(timezone.utc)
+    optional = {name: frame[name] for name in ("resource_id", "resource_version", "operation", "attempt", "kind", "name") if name in frame}
+    return Event(frame.get("cursor", cursor), frame["type"], time, frame.get("project", ""), frame.get("location", ""),
+                 frame.get("metadata") or {}, **optional)
 
 
 class _Seen:
@@ -77,36 +94,37 @@ class _Seen:
         return {key: int(number) for key, number in pairs or [(log, seq)] if number.isdigit()}
 
 
-async def frames(address: Address, query: Mapping[str, str], since: str, durable: str = "") -> AsyncGenerator[Frame, None]:
-    """Every frame once, in order: events, and bookmarks. Who takes the next is done with the one before: a durable subscription
-    is told so."""
-    if durable and address.others and not durable.startswith("@"):
-        raise Error(f'The subscription "{durable}" would belong to one member; with several addresses, name it "@{durable}"')
-    pauses, cursor, seen = Pauses(address), since, _Seen(since)
+async def raise_gap(channel: Channel, gap: Frame, is_durable: bool) -> NoReturn:
+    """A durable subscription first moves past the gap, so that its next reader gets events again."""
+    try:
+        if is_durable:
+            await channel.acknowledge(gap["cursor"])
+            await channel.close()
+    finally:  # also if the connection is lost, since the daemon may have the acknowledgement
+        raise Gap(gap["from"], gap["to"], gap["cursor"])
+
+
+def _resumed(query: Query, cursor: str) -> Query:
+    """A snapshot is requested again until its marker has given a cursor."""
+    return {name: value for name, value in query.items() if name != "snapshot"} | {"since": cursor} if cursor else query
+
+
+async def frames(transport: Transport, query: Query) -> AsyncGenerator[Frame, None]:
+    """Yields every frame once, in order. In a durable subscription, asking for the next frame acknowledges the one before."""
+    cursor, is_durable = query.get("since", ""), "durable" in query
+    pauses, seen = Pauses(transport.address), _Seen(cursor)
     while True:
-        asked = {"cursors": "portable", **query, **({"since": cursor} if cursor else {}), **({"durable": durable} if durable else {})}
-        ended = None
         try:
-            async with websocket(address, target_of("/1.0/events", asked)) as stream:
-                async for frame in stream.messages():
-                    pauses.reset()
-                    if frame["type"] == "error":
-                        ended = Error(frame["error"], frame["error_code"])
-                    elif frame["type"] == "gap":
-                        raise Gap(frame["from"], frame["to"], frame["cursor"])
-                    elif not durable or frame["type"] in NO_EVENTS or not seen.has(frame):  # an acknowledgement may have been lost
+            async with transport.open_channel({"cursors": "portable", **_resumed(query, cursor)}) as channel:
+                async for frame in received(channel, pauses):
+                    if frame["type"] == "gap":
+                        if not is_durable or frame["cursor"] != cursor:  # or the reader has asked to continue after it
+                            await raise_gap(channel, frame, is_durable)
+                    elif not is_durable or frame["type"] == "bookmark" or not seen.has(frame):  # an acknowledgement may have been lost
                         yield frame
                     cursor = frame.get("cursor", cursor)
-                    if durable and "cursor" in frame:
+                    if is_durable and "cursor" in frame:
                         seen.add(cursor)
-                        await stream.send({"ack": cursor})
-                if ended and stream.closed != TRY_AGAIN:
-                    raise ended
-        except Gap:
-            raise
+                        await channel.acknowledge(cursor)
         except Error as why:
-            if why is ended:
-                raise
             await pauses.after(why)
-        else:
-            await pauses.after()

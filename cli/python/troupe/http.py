@@ -77,6 +77,8 @@ async def _body(reader: asyncio.StreamReader, headers: Mapping[str, str]) -> byt
 
 async def request(address: Address, method: str, target: str, body: bytes = b"", headers: Mapping[str, str] | None = None) -> Reply:
     fields = {"Connection": "close", "Content-Length": str(len(body)), **(headers or {})}
+    if any(character in value for value in fields.values() for character in "\r\n"):
+        raise ValueError("A header must not contain a line break")
     async with _request(address, method, target, fields, body) as (reader, _, status, told):
         return Reply(status, told, b"" if method == "HEAD" else await _body(reader, told))
 
@@ -115,6 +117,12 @@ class Websocket:
         for at in range(0, len(data) or 1, 1 << 15):
             await self._send(BINARY if data else TEXT, data[at:at + (1 << 15)])
 
+    async def close(self) -> None:
+        """Returns when the server has read all that was sent. Unread messages are dropped."""
+        await self._send(CLOSE, b"")
+        while (await self._frame())[0] != CLOSE:
+            pass
+
     async def _frame(self) -> tuple[int, bytes]:
         first, length = await self._reader.readexactly(2)
         if length == 126:
@@ -124,6 +132,8 @@ class Websocket:
         return first & 15, await self._reader.readexactly(length)
 
     async def _send(self, kind: int, payload: bytes) -> None:
+        if self._writer.is_closing():  # asyncio would log each write
+            raise ConnectionResetError
         size = len(payload)
         head = bytes([0x80 | kind, 0x80 | size]) if size < 126 else struct.pack(">BBH", 0x80 | kind, 0x80 | 126, size)
         mask = os.urandom(4)  # a client has to

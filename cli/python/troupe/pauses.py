@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from .address import Address
-from .errors import Error, Gone
+from .errors import Error, Gone, Interrupted
 
 FIRST, LONGEST = 0.02, 1.0  # seconds
 STARTING = 503
@@ -23,7 +23,7 @@ class Pauses:
 
     async def after(self, why: Error | None = None) -> None:
         """Raises what no new try would change."""
-        if why is not None and not (self._address.answered and (isinstance(why, Gone) or why.code == STARTING)):
+        if why is not None and not (self._address.answered and (isinstance(why, (Gone, Interrupted)) or why.code == STARTING)):
             raise why
         if why is not None and why.code == STARTING:  # or it has no quorum
             self._address.skip()

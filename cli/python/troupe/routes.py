@@ -48,8 +48,6 @@ class Routes:
 
     async def _send(self, method: str, path: str, body: object, query: Mapping[str, object], headers: Mapping[str, object]) -> Any:
         fields = _texts(headers) | {"Content-Type": "application/octet-stream" if isinstance(body, bytes) else "application/json"}
-        if any(character in value for value in fields.values() for character in "\r\n"):
-            raise ValueError("A header must not contain a line break")
         content = b"" if body is None else body if isinstance(body, bytes) else json.dumps(body).encode()
         reply = await http.request(self._client.address, method, self._target(path, query), content, fields)
         if reply.status < 400 and method == "HEAD":
