@@ -34,9 +34,18 @@ class InstallTest(unittest.TestCase):
     @unittest.skipUnless(HAS_PIP, "needs Debian's packages python3-pip and python3-venv")
     def test_pip_installs_the_python_package(self):
         source, place = self.folder / "source", self.folder / "venv"
-        shutil.copytree(ROOT / "cli" / "python", source, ignore=shutil.ignore_patterns("__pycache__", "build", "*.egg-info"))
+        run("git", "clone", "--quiet", "--shared", "--no-checkout", ROOT, source)  # pip writes into the sources, and the version counts commits
+        shutil.copy(ROOT / "VERSION", source)
+        for part in ("cli/python", "messages"):
+            shutil.copytree(ROOT / part, source / part, symlinks=True, ignore=shutil.ignore_patterns("__pycache__", ".mypy_cache", "build", "*.egg-info"))
         run("/usr/bin/python3", "-m", "venv", "--system-site-packages", place)
-        run(place / "bin" / "pip", "install", "--no-index", "--no-build-isolation", "--disable-pip-version-check", source)
+        run(place / "bin" / "pip", "install", "--no-index", "--no-build-isolation", "--disable-pip-version-check", source / "cli/python")
+        run("env", "-C", source, "cmake", "-P", ROOT / "cmake/version.cmake")
+        release = (source / "messages/version.hpp").read_text().split('"')[1]
+        site, = place.glob("lib/python*/site-packages")
+        self.assertRegex((site / f"troupe-{release}.dist-info/METADATA").read_text(), "Requires-Dist: pycapnp.*extra == .bus.")
+        for part in ("schemas/*.capnp", "bus/*.py"):
+            self.assertCountEqual(*([path.name for path in root.glob(f"troupe/{part}")] for root in (site, ROOT / "cli/python")))
         script = shutil.copy(ROOT / "examples" / "python" / "subscribe.py", self.folder)  # away from the tree
         self.assertIn("--durable", run(place / "bin" / "python", script, "--help", env={**os.environ, "PYTHONPATH": ""}).stdout)
 
