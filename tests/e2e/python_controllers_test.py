@@ -13,6 +13,7 @@ from python_package import install, issue_token, main, needs_bus, troupe, with_c
 from troupe_e2e import COMMAND_SECONDS, DaemonTest, eventually
 
 PROFILES = "default.profile.>"
+TENANT_WATCHES_MAX = 32
 
 
 @contextlib.asynccontextmanager
@@ -207,6 +208,16 @@ class OverRest(DaemonTest):
             self.assertEqual((await calls.waiting.get())[0].cursor, first.cursor)
             self.assertTrue(result.cancelled())
 
+    async def exceed_the_limit_of_watches(self, client):
+        """The last watch waits until the others end."""
+        *others, last = (client.watch().updates() for _ in range(TENANT_WATCHES_MAX + 1))
+        await asyncio.gather(*map(anext, others))
+        with self.assertLogs("troupe") as logs:
+            waiting = asyncio.ensure_future(anext(last))
+            await asyncio.to_thread(eventually, lambda: logs.records, "the refusal")
+        await asyncio.gather(*(one.aclose() for one in others))
+        self.assertTrue(await waiting)
+
     @with_client
     async def test_a_tenant_watches_and_works_in_its_project(self, _):
         address, calls = f"127.0.0.1:{free_port()}", Calls()
@@ -215,6 +226,7 @@ class OverRest(DaemonTest):
         token = issue_token(self.daemon, "tenant", ("project", "/1.0/projects/shop", "operator"))
         async with self.client(f"{self.scheme}://{address}", token=token, server_certificate=self.daemon.dir / "server.crt", project="shop") as client:
             self.assertEqual([change.url for change in await anext(client.watch("shop.profile.>").updates())], ["/1.0/profiles/default?project=shop"])
+            await self.exceed_the_limit_of_watches(client)
             async with running(client.work("shop.profile.>", calls, durable="orders", project="shop", since=await client.now())):
                 self.must("PATCH", "/1.0/profiles/default?project=shop", {"description": "new"})
                 self.assertEqual((await calls.waiting.get())[0].project, "shop")

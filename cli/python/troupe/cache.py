@@ -7,8 +7,10 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from .channel import Frame, Query, Transport, received
-from .errors import Error
+from .errors import Error, Interrupted
 from .pauses import Pauses
+
+BUSY = 409  # a watch has no other conflict
 
 
 @dataclass(frozen=True)
@@ -67,7 +69,7 @@ class Cache(Mapping[str, Resource]):
                         elif changes := self._apply(frame):
                             yield changes
             except Error as why:
-                await pauses.after(why)
+                await pauses.after(Interrupted(str(why), BUSY) if why.code == BUSY else why)
 
     def _replace(self, snapshot: dict[str, Resource]) -> list[Change]:
         before, self._resources = self._resources, snapshot

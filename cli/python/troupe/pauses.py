@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 
 from .address import Address
 from .errors import Error, Gone, Interrupted
@@ -21,11 +22,12 @@ class Pauses:
     def reset(self) -> None:
         self._next = FIRST
 
-    async def after(self, why: Error | None = None) -> None:
+    async def after(self, why: Error) -> None:
         """Raises what no new try would change."""
-        if why is not None and not (self._address.answered and (isinstance(why, (Gone, Interrupted)) or why.code == STARTING)):
+        if not (self._address.answered and (isinstance(why, (Gone, Interrupted)) or why.code == STARTING)):
             raise why
-        if why is not None and why.code == STARTING:  # or it has no quorum
+        if why.code == STARTING:  # or it has no quorum
             self._address.skip()
+        logging.getLogger("troupe").info("%s; retrying in %g s", why, self._next)
         await asyncio.sleep(self._next)
         self._next = min(self._next * 2, LONGEST)
