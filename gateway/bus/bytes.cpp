@@ -81,6 +81,11 @@ public:
   }
   kj::Promise<void> end(EndContext) override {
     if (!file_) refuse(fault::wrong_state, "The stream was ended");
+    if (!inside_) {
+      file_.reset();
+      ended_();
+      return kj::READY_NOW;
+    }
     auto finish = [&driver = at_.with().driver(type_of(at_.with().db.read(), at_.head->project, at_.name())),
                    file = std::move(file_)]() -> outcome<bool> {
       if (auto done = driver.finish_write(*file); !done) return tl::unexpected{done.error()};

@@ -51,7 +51,7 @@ struct place {
 
   /// Whose rights count.
   const std::string& project() const { return through.empty() ? head->project : through; }
-  const std::string& name(size_t i = 0) const { return names[i]; }
+  const std::string& name(size_t i = 0) const { return names.at(i); }
   services& with() const { return of->context.with; }
   std::string key() const; // project/name
   place below(std::string name) const;

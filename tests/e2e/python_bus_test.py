@@ -1,8 +1,10 @@
 """Calls of troupe.bus. python_controllers_test.py has its subscriptions."""
 
 import asyncio
+import hashlib
 import os
 import signal
+import ssl
 import sys
 
 from cluster_e2e import ClusterTest
@@ -150,6 +152,18 @@ class Calls(DaemonTest):
         self.assertTrue(b"".join(chunks.get_nowait() for _ in range(chunks.qsize())) == data)
 
     @with_client
+    async def test_an_image_is_uploaded(self, client):
+        (self.daemon.home / "rootfs").mkdir()
+        (self.daemon.home / "metadata.yaml").write_text(f"architecture: {os.uname().machine}\ncreation_date: 1\n")
+        run("tar", "-C", self.daemon.home, "-czf", self.daemon.home / "image.tgz", "metadata.yaml", "rootfs")
+        data = (self.daemon.home / "image.tgz").read_bytes()
+        begun = await client.bus.project().images().import_()
+        await begun["metadata"].write(data)
+        await begun["metadata"].end()
+        await begun["upload"].finish().wait()
+        self.assertEqual(self.daemon.get(f"/1.0/images/{hashlib.sha256(data).hexdigest()}")["size"], len(data))
+
+    @with_client
     async def test_tls_with_a_certificate(self, _):
         me = Identity(self.daemon.home, "program")
         with self.assertRaises((troupe.Gone, troupe.bus.errors.Forbidden)):
@@ -166,6 +180,21 @@ class Calls(DaemonTest):
         self.daemon.troupe("auth", "identity", "token", "revoke", "bearer/program")
         with self.assertRaises(troupe.bus.errors.Forbidden):
             await self.over_tls(token=token)
+
+    @with_client
+    async def test_only_a_client_that_logs_in_outlasts_the_time_for_it(self, _):
+        token, pid = issue_token(self.daemon, "lasting"), self.daemon.get("/1.0")["environment"]["server_pid"]
+        async with troupe.bus.Client(self.url, token=token, server_certificate=self.daemon.dir / "server.crt") as client:
+            handle = (await client.bus.project().profiles().create(name="lasting"))["profile"]
+            context = ssl.create_default_context(cafile=self.daemon.dir / "server.crt")
+            context.check_hostname = False
+            silent, writer = await asyncio.open_connection(*self.url.removeprefix("tls://").split(":"), ssl=context)
+            await silent.read()
+            writer.close()
+            self.assertEqual((await handle.identify())["name"], "lasting")
+            await anext(aiter(client.events(since="beginning", durable="lasting")))
+        self.assertEqual(self.daemon.get("/1.0/events/subscriptions/lasting")["owner"], self.daemon.get("/1.0/auth/identities/bearer/lasting")["id"])
+        self.assertEqual(self.daemon.get("/1.0")["environment"]["server_pid"], pid)
 
     def test_the_example_of_the_page_runs_from_the_installed_package(self):
         name = self.daemon.name("page")
