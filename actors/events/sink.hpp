@@ -14,6 +14,7 @@ struct stop_sink {};
 struct get_sink_writer {};
 
 inline constexpr warning_kind sink_fails{"Sink cannot deliver", schema::Warning::Severity::HIGH};
+inline constexpr warning_kind sink_bounces{"Recipient of a sink is refused", schema::Warning::Severity::MODERATE};
 inline constexpr warning_kind sink_has_dead_letters{"Sink has dead letters", schema::Warning::Severity::MODERATE};
 inline constexpr warning_kind sink_filter_is_dead{"Filter of a sink cannot match", schema::Warning::Severity::MODERATE};
 

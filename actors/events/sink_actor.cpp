@@ -366,7 +366,10 @@ void after_write(const sink_ptr& me, const sink_progress& how) {
   me->writing = false;
   if (how.accepted > 0) note_accepted(me, how.accepted);
   if (!me->stopping.empty()) return end(me);
-  if (!how.failure) return write_next(me);
+  bool has_sent_digest = me->setup.is_grouped && how.accepted > 0;
+  if (has_sent_digest && how.failure) raise_warning(me->with, sink_bounces, "", url_of(me), how.failure->message);
+  if (has_sent_digest && !how.failure) resolve_warning(me->with, sink_bounces, "", url_of(me));
+  if (has_sent_digest || !how.failure) return write_next(me);
   me->doubtful = how.doubtful;
   if (how.doubtful && how.accepted == 0 && me->failures + 1 >= failures_max) me->alone = std::max(me->alone, me->sent);
   if (how.refused && ++me->refusals >= refusals_max) return bury_first(me, *how.failure);
@@ -420,7 +423,7 @@ void restore(const sink_ptr& me) {
     return event_cursor{status.getEpoch(), text(status.getMember()), status.getSeq()};
   });
   if (me->done.epoch == 0) { // another member of the cluster has made it
-    me->done = {me->with.db.epoch(), me->with.db.member(), me->with.db.last_seq()};
+    me->done = {me->with.db.epoch(), me->with.db.member(), me->failover.first_own_seq(me->with.db, records)};
     note(me, [](auto) {});
     save_soon(me);
   }

@@ -30,6 +30,24 @@ std::map<member_id, sink_failover::progress> sink_failover::recorded(const snaps
   return out;
 }
 
+void sink_failover::add_first_progress(batch& into, const snapshot& records, event_counts done) const {
+  for (const auto& member : all_members(records))
+    into.writes.push_back(
+        put(table::counters, key_of(member.id), progress_record::make([&](auto p) { p.setNumber(done[member.id]); })));
+}
+
+// A member that has joined since has no progress.
+uint64_t sink_failover::first_own_seq(const store& db, const snapshot& records) const {
+  auto position = own_cluster_position(records);
+  auto stored = recorded(records);
+  auto own = stored.find(std::exchange(position.issuer, 0));
+  if (own == stored.end() || position.cluster.empty()) return records.last_seq();
+  if (own->second.number == 0) return std::max<uint64_t>(db.first_seq(), 1) - 1;
+  for (auto [origin, count] : counted_events(records)) position.counts[origin] = UINT64_MAX;
+  position.counts[own->first] = own->second.number;
+  return find_start_by_number(db, {0, "", 0, to_string(position)}, true).value_or(reader_start{}).next - 1;
+}
+
 void sink_failover::note_own(const event_cursor& done) {
   if (auto position = parse_cluster_position(done.position))
     known_[position->issuer].number = position->counts[position->issuer];

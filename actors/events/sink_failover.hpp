@@ -11,6 +11,11 @@ class sink_failover {
 public:
   explicit sink_failover(std::string sink) : sink_{std::move(sink)} {}
 
+  /// Records for a new sink that each member is done with that many of its events.
+  void add_first_progress(batch& into, const snapshot& records, event_counts done) const;
+  /// The number in this member's log after which it begins a sink that another member has created.
+  uint64_t first_own_seq(const store& db, const snapshot& records) const;
+
   /// This member's events up to that cursor are dealt with.
   void note_own(const event_cursor& done);
   /// The backlog is dealt with up to that delivery.

@@ -119,6 +119,11 @@ outcome<void> add_first_sink_status(batch& commit, const services& with, const s
     first.setSeq(at.seq);
   });
   commit.writes.push_back(put(table::sink_statuses, name, status));
+  if (!is_clustered(records)) return {};
+  auto done = start == "beginning" ? event_counts{} : counted_events(records);
+  if (!start.empty() && !has_word("now beginning", start))
+    done = parse_cluster_position(current_position(with.db, at, std::nullopt)).value_or(cluster_position{}).counts;
+  sink_failover{name}.add_first_progress(commit, records, done);
   return {};
 }
 

@@ -3,6 +3,7 @@
 #include "actors/events/event_position.hpp"
 #include "actors/events/sink_notices.hpp"
 #include "actors/events/sink_spans.hpp"
+#include "actors/records/members.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "backends/sink/sink_config.hpp"
 #include "messages/sink.capnp.h"
@@ -32,6 +33,9 @@ private:
     auto cluster = own_cluster_position(records).cluster;
     for (auto& one : all) {
       one.log = one.origin == 0 || cluster.empty() ? own : cluster + '-' + std::to_string(one.origin);
+      if (auto member = find_member(records, one.origin == 0 ? own_member(records) : one.origin);
+          member && has_word("mail chat otlp", type_))
+        one.source = member->name; // the log keeps its first name
       if (type_ == "otlp") one.detail = spans_of(records, one);
     }
     if (has_word("mail chat", type_)) add_notices(records, all);

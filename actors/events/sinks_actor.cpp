@@ -39,7 +39,7 @@ void start_recorded(const sinks_ptr& me) {
 
 // What the deleted sink had of its own. Its actor has ended, so nothing of it comes behind.
 void forget_state(const sinks_ptr& me, const std::string& name, const step_promise& promise) {
-  for (const auto& kind : {sink_fails, sink_has_dead_letters, sink_filter_is_dead})
+  for (const auto& kind : {sink_fails, sink_bounces, sink_has_dead_letters, sink_filter_is_dead})
     resolve_warning(me->with, kind, "", "/1.0/sinks/" + name);
   batch change;
   change.writes.push_back(erase(table::sink_statuses, name));

@@ -28,7 +28,7 @@ outcome<std::string> value_of(const std::string& typed) {
   if (!typed.starts_with('@')) return typed;
   auto text = TRY(read_whole_file(typed.substr(1)));
   while (text.ends_with('\n') || text.ends_with('\r')) text.pop_back();
-  return text;
+  return text.starts_with("\xEF\xBB\xBF") ? text.substr(3) : text;
 }
 
 outcome<json> typed_config(const invocation& call) {
@@ -96,6 +96,19 @@ constexpr column sink_columns[] = {
     {'e', "LAST ERROR", error_cell, true, old_error_cell},
 };
 
+// Each member of a cluster delivers by itself. One that fails does not hold up the others.
+outcome<void> on_each_member(const invocation& call, const std::string& path,
+                             const std::function<outcome<void>(const std::string& url)>& work) {
+  if (!TRY(get_there(call, "/1.0/cluster")).value("enabled", false)) return work(path);
+  TRY(get_there(call, sink_path(call)));
+  auto members = TRY(get_there(call, "/1.0/cluster/members?recursion=1"));
+  std::string problems;
+  for (const auto& member : members)
+    if (auto done = work(path + "?target=" + percent_encoded(member.value("server_name", ""))); !done)
+      problems += (problems.empty() ? "" : "; ") + member.value("server_name", "") + ": " + done.error().message;
+  return problems.empty() ? outcome<void>{} : fail(fault::backend_failed, problems);
+}
+
 } // namespace
 
 outcome<void> run_sink_list(const invocation& call) {
@@ -127,17 +140,19 @@ outcome<void> run_sink_set(const invocation& call) {
 }
 
 outcome<void> run_sink_dead_letters(const invocation& call) {
-  auto path = sink_path(call) + "/dead-letters";
   if (call.flag("--delete") && call.flag("--resend")) return fail(fault::invalid, "--delete excludes --resend");
-  if (call.flag("--resend")) return change_there(call, "POST", path, json::object());
-  if (call.flag("--delete")) return change_there(call, "DELETE", path, nullptr);
-  auto letters = TRY(get_there(call, path));
-  for (auto& letter : letters) std::cout << dump_json(letter) << '\n';
-  return {};
+  return on_each_member(call, sink_path(call) + "/dead-letters", [&](const std::string& path) -> outcome<void> {
+    if (call.flag("--resend")) return change_there(call, "POST", path, json::object());
+    if (call.flag("--delete")) return change_there(call, "DELETE", path, nullptr);
+    auto letters = TRY(get_there(call, path));
+    for (auto& letter : letters) std::cout << dump_json(letter) << '\n';
+    return {};
+  });
 }
 
 outcome<void> run_sink_test(const invocation& call) {
-  TRY(change_there(call, "POST", sink_path(call) + "/test", json::object()));
+  auto test = [&](const std::string& path) { return change_there(call, "POST", path, json::object()); };
+  TRY(on_each_member(call, sink_path(call) + "/test", test));
   std::cout << "The receiver has taken the test message\n";
   return {};
 }

@@ -49,6 +49,10 @@ class Mailbox:
     def __init__(self):
         self.mails, self.answer = [], "250 OK"
 
+    async def handle_RCPT(self, server, session, envelope, address, options):
+        envelope.rcpt_tos.append(address)
+        return {"gone@example.org": "550 User unknown", "later@example.org": "450 Greylisted"}.get(address, "250 OK")
+
     async def handle_DATA(self, server, session, envelope):
         if self.answer.startswith("250"):
             self.mails.append((envelope.rcpt_tos, email.message_from_bytes(envelope.content, policy=email.policy.default)))
@@ -71,7 +75,9 @@ class Receivers(DaemonTest):
     def furnish(cls):
         cls.ca = Identity(cls.daemon.home, "ca")
         cls.server = Identity(cls.daemon.home, "server", "-addext", "subjectAltName=IP:127.0.0.1,DNS:localhost", authority=cls.ca)
-        client = Identity(cls.daemon.home, "client", authority=cls.ca)
+        issuer = Identity(cls.daemon.home, "issuer", authority=cls.ca)
+        client = Identity(cls.daemon.home, "client", authority=issuer)
+        client.crt.write_text(client.crt.read_text() + issuer.crt.read_text())
         cls.client_keys = (f"client.cert=@{client.crt}", f"client.key=@{client.key}")
 
     def sink(self, *words):
@@ -198,6 +204,25 @@ input(type="imtcp" address="127.0.0.1" port="{port}")
         self.daemon.troupe("sink", "set", "it", "starttls=false")
         self.daemon.troupe("sink", "test", "it")
         self.assertEqual([mail["Subject"].split(": ")[1] for _, mail in box.mails], ["Sink tested"])
+
+    def test_a_closed_mailbox_does_not_hold_up_the_others(self):
+        box, port = Mailbox(), free_port()
+        server = Controller(box, "127.0.0.1", port, server_hostname="mail")
+        server.start()
+        self.addCleanup(server.stop)
+        self.sink("mail", f"url=smtp://127.0.0.1:{port}", "from=troupe@example.org", "to=a@example.org,later@example.org", "starttls=false", "group.wait=0", *CREATED)
+        self.profile("told")
+        eventually(lambda: "Greylisted" in self.state()["last_error"], "the refusal")
+        self.daemon.troupe("sink", "set", "it", "to=a@example.org,gone@example.org,b@example.org")
+        eventually(lambda: self.warnings() == ["Recipient of a sink is refused"], "the warning")
+        self.assertEqual([to for to, _ in box.mails], [["a@example.org", "b@example.org"]])
+        self.assertIn("refuses gone@example.org (550", self.daemon.troupe("sink", "test", "it", check=False).stderr)
+
+    def test_nats_insists_on_tls(self):
+        nats = sinks_test.NatsServer(self.daemon.home).start()
+        self.addCleanup(nats.stop)
+        self.sink("nats", f"url=TLS://localhost:{nats.port}", *CREATED)
+        self.assertIn("Secure Connection not available", self.daemon.troupe("sink", "test", "it", check=False).stderr)
 
     def test_a_storm_is_one_chat_message(self):
         web = self.web()

@@ -17,6 +17,7 @@ curl_ptr make_curl(const std::string& url, const config_map& config, const std::
     curl_blob blob{pem.data(), pem.size(), CURL_BLOB_COPY};
     if (!pem.empty()) curl_easy_setopt(curl, option, &blob);
   }
+  if (!get(config, "ca").empty()) curl_easy_setopt(curl, CURLOPT_CAPATH, nullptr);
   if (std::string user{get(config, "user")}; !user.empty()) {
     curl_easy_setopt(curl, CURLOPT_USERNAME, user.c_str());
     curl_easy_setopt(curl, CURLOPT_PASSWORD, std::string{get(config, "password")}.c_str());

@@ -1,10 +1,13 @@
 #include "backends/sink/module/entry.hpp"
 #include "backends/sink/sink_config.hpp"
+#include "messages/unique_fd.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <atomic>
 #include <mutex>
 #include <nats/nats.h>
+#include <sys/mman.h>
 
 namespace troupe {
 namespace {
@@ -38,6 +41,14 @@ constexpr int final_codes[] = {JSStreamMessageExceedsMaximumErr, 10097};
 bool refuses_event(natsStatus status, int code = 0) {
   return status == NATS_MAX_PAYLOAD || status == NATS_INVALID_SUBJECT ||
          std::find(std::begin(final_codes), std::end(final_codes), code) != std::end(final_codes);
+}
+
+// From memory, libnats would take only the first certificate of a chain.
+natsStatus load_client_certificate(natsOptions* into, const std::string& pem) {
+  unique_fd file{::memfd_create("client", MFD_CLOEXEC)};
+  if (!file || ::write(file.get(), pem.data(), pem.size()) != std::ssize(pem)) return NATS_SYS_ERROR;
+  auto path = "/proc/self/fd/" + std::to_string(file.get());
+  return natsOptions_LoadCertificatesChain(into, path.c_str(), path.c_str());
 }
 
 class nats_sink : public sink_writer {
@@ -88,10 +99,11 @@ private:
     if (status == NATS_OK) status = natsOptions_SetTimeout(into, timeout_.count());
     if (status == NATS_OK) status = natsOptions_SetWriteDeadline(into, timeout_.count());
     if (status == NATS_OK) status = natsOptions_SetName(into, ("troupe sink " + name_).c_str());
-    if (status == NATS_OK && url.starts_with("tls:")) status = natsOptions_SetSecure(into, true);
+    if (status == NATS_OK && (lower(url).starts_with("tls:") || config_.contains("client.cert")))
+      status = natsOptions_SetSecure(into, true);
     if (status == NATS_OK && !ca.empty()) status = natsOptions_SetCATrustedCertificates(into, ca.c_str());
     if (status == NATS_OK && config_.contains("client.cert"))
-      status = natsOptions_SetCertificatesChain(into, setting("client.cert").c_str(), setting("client.key").c_str());
+      status = load_client_certificate(into, setting("client.cert") + '\n' + setting("client.key"));
     if (status == NATS_OK && !user.empty()) status = natsOptions_SetUserInfo(into, user.c_str(), password.c_str());
     if (status == NATS_OK && !token.empty()) status = natsOptions_SetToken(into, token.c_str());
     return status;
