@@ -1,5 +1,6 @@
 #include "actors/events/watch_set.hpp"
 
+#include "actors/access/identities.hpp"
 #include "actors/events/event_log_data.hpp"
 #include "actors/events/watched_records.hpp"
 #include "messages/message_copy.hpp"
@@ -12,6 +13,13 @@ constexpr size_t renderings_max = 4;           // of the blocking pool, which ot
 constexpr size_t noted_keys_max = 20'000;      // then the watch compares all records instead
 constexpr size_t unsent_bytes_max = 128 << 20; // of all watches
 
+// Permissions name their resources, so stale ones would show the next resource of a name.
+bool has_current_rights(const snapshot& records, const principal& who) {
+  if (who.level != trust::granted) return true;
+  auto identity = load<schema::Identity>(records, table::identities, identity_key(who.protocol, who.username));
+  return rights_of(records, identity ? effective_groups(records, *identity) : who.groups) == *who.given;
+}
+
 /// What a reader has. Only one thread uses it at a time.
 class watched_rows {
 public:
@@ -19,6 +27,8 @@ public:
   /// take a URL over.
   outcome<std::deque<delivery>> update(const snapshot& records, const std::set<record_key>& noted,
                                        const event_matcher& wanted, const row_renderer& render) {
+    if (!has_current_rights(records, wanted.reader()))
+      return fail(fault::busy, "Your permissions have changed; watch again");
     std::deque<delivery> out;
     size_t bytes = 0;
     for (const auto& key : keys_to_compare(records, noted)) {

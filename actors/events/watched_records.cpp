@@ -25,6 +25,8 @@ void note_watched(std::set<record_key>& into, const write& one) {
   if (one.where == table::members || (one.where == table::resource_ids && one.key == ids_state_key))
     return into.merge(all_watched());
   if (one.where == table::projects) into.insert({{table::trash, ""}, {table::networks, ""}, {table::pools, ""}});
+  if ((one.where == table::meta || one.where == table::counters) && one.key.starts_with("image-used/"))
+    into.emplace(table::images, one.key.substr(one.key.find('/') + 1));
   if (one.where == table::statuses) into.emplace(table::instances, one.key);
   if (one.where == table::reports && is_report_of(one.key, table::statuses))
     into.emplace(table::instances, one.key.substr(one.key.find('/', one.key.find('/') + 1) + 1));

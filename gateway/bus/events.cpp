@@ -149,8 +149,10 @@ kj::Promise<bus::Subscription::Client> open(const call_ptr& c, open_subscription
   if (credits > credits_max) refuse(fault::too_large, "More than 65,536 credits at once");
   auto in = std::make_shared<inbox>();
   request.head = c->at.head;
-  request.deliver = [in, head = c->at.head](delivery one) {
-    if (one.what == delivery::kind::event) one.event = as_seen_by(head->who, one.event);
+  request.deliver = [&db = c->with().db, in, head = c->at.head](delivery one) {
+    auto is_hidden = [&](auto e) { return e.hasChanges() && !may_still_see_changes(db, head->who, e); };
+    if (one.what == delivery::kind::event && head->who.level != trust::full && one.event.read(is_hidden))
+      one.event = changed(one.event, [](schema::Event::Builder e) { e.disownChanges(); });
     in->put(std::move(one));
   };
   request.ended = [in](const error& why) { in->put(why); };

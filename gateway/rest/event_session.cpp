@@ -117,10 +117,8 @@ void event_session::deliver(const delivery& what) {
   using kind = delivery::kind;
   ++owed_; // first: the queue may have run dry by the time `send` returns
   bool cursors = speaks_ == dialect::cursors;
-  auto shows_changes = [&](schema::Event::Reader e) {
-    return e.hasChanges() && may_see_changes(*reader_of_changes_, e);
-  };
-  bool has_changes = what.what == kind::event && reader_of_changes_ && what.event.read(shows_changes);
+  auto shows_changes = [&](schema::Event::Reader e) { return e.hasChanges() && may_see_changes_(e); };
+  bool has_changes = what.what == kind::event && may_see_changes_ && what.event.read(shows_changes);
   const auto* row_type = what.what == kind::snapshot ? "snapshot" : what.what == kind::changed ? "changed" : "removed";
   if (what.what == kind::event && (has_changes || what.attempt > 0))
     send(with_attempt(what.event.read([&](auto e) { return event_json(e, to_string(what.at), has_changes); }), what));

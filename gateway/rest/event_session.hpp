@@ -22,7 +22,7 @@ public:
       : speaks_{speaks}, position_{std::move(position)} {}
 
   /// Adds the old and new values that this client may see. Before the first delivery.
-  void show_changes_to(principal who) { reader_of_changes_ = std::move(who); }
+  void show_changes_if(std::function<bool(schema::Event::Reader)> may_see) { may_see_changes_ = std::move(may_see); }
 
   /// They go into the first bookmark or marker, which clients of any release accept. Before the first delivery.
   void report(std::vector<std::string> warnings) { warnings_ = std::move(warnings); }
@@ -42,7 +42,7 @@ private:
 
   dialect speaks_;
   const std::optional<std::string> position_;
-  std::optional<principal> reader_of_changes_;
+  std::function<bool(schema::Event::Reader)> may_see_changes_;
   std::vector<std::string> warnings_;
   std::weak_ptr<websocket> socket_;
   std::weak_ptr<subscription> events_;

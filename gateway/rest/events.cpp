@@ -210,13 +210,17 @@ void open_events(const rest_request& from, open_subscription request, std::optio
                          [&](auto name) { return from.http->query.count(name) > 0; });
   auto session = std::make_shared<event_session>(own ? event_session::dialect::cursors : event_session::dialect::lxd,
                                                  std::move(position));
-  if (is_true(from.http->parameter("changes"))) session->show_changes_to(from.head->who);
+  if (is_true(from.http->parameter("changes")))
+    session->show_changes_if(std::bind_front(may_still_see_changes, std::cref(from.with().db), from.head->who));
   session->report(filter_warnings(request));
+  bool is_worker = request.worker.has_value();
   request.deliver = [session](const delivery& what) { session->deliver(what); };
   request.ended = [session](const error& why) { session->ended(why); };
   ask<subscription_ptr>(
       from, role::events,
-      [from, session](const outcome<subscription_ptr>& events) {
+      [from, session, is_worker](const outcome<subscription_ptr>& events) {
+        if (!events && is_worker && events.error().code == fault::busy) // 409 would mean another filter
+          return reply_error(from, {fault::unavailable, events.error().message});
         if (!events) return reply_error(from, events.error());
         from.answer.accept_websocket([from, session, events = *events](std::shared_ptr<websocket> socket) {
           if (from.head->who.protocol == "oidc")

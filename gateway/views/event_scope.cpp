@@ -1,5 +1,6 @@
 #include "gateway/views/event_scope.hpp"
 
+#include "gateway/trust/trust.hpp"
 #include "messages/config_key.hpp"
 #include "messages/rights.hpp"
 
@@ -47,6 +48,13 @@ bool may_see_changes(const principal& who, schema::Event::Reader event) {
   return visibility_of(who, project, path) >= (is_for_editors ? visibility::whole : visibility::without_secrets);
 }
 
+bool may_still_see_changes(const store& db, const principal& who, schema::Event::Reader event) {
+  if (who.level != trust::granted) return may_see_changes(who, event);
+  auto now = who;
+  give_rights(now, db.read());
+  return may_see_changes(now, event);
+}
+
 message<schema::Event> as_seen_by(const principal& who, const message<schema::Event>& event) {
   bool is_visible = who.level == trust::full ||
                     event.read([&](schema::Event::Reader e) { return !e.hasChanges() || may_see_changes(who, e); });
@@ -57,7 +65,7 @@ outcome<void> judge_event_scope(const principal& who, bool durable, const std::v
   if (who.level == trust::full || (durable && subjects.empty())) return {}; // see durable_scope.hpp
   bool own = !subjects.empty() && std::all_of(subjects.begin(), subjects.end(), [&](auto& subject) {
     auto dot = subject.find('.');
-    if (dot == subject.npos) return false;
+    if (dot == subject.npos) return subject == ">" && may_follow(who, "*") && sees_server_events(who);
     auto word = std::string_view{subject}.substr(0, dot);
     return may_follow(who, project_of(word)) && (word != "*" || sees_server_events(who)); // which is "_", too
   });

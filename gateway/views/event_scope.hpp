@@ -30,5 +30,7 @@ std::string_view path_of_source(schema::Event::Reader event);
 bool may_see_changes(const principal& who, schema::Event::Reader event);
 /// The event without its changes, unless the client may see them.
 message<schema::Event> as_seen_by(const principal& who, const message<schema::Event>& event);
+/// For a stream, whose reader's permissions may have been renamed or deleted with their resources since it was opened.
+bool may_still_see_changes(const store& db, const principal& who, schema::Event::Reader event);
 
 } // namespace troupe

@@ -1,6 +1,7 @@
 #include "gateway/views/watch_rows.hpp"
 
 #include "actors/cluster/member_groups.hpp"
+#include "actors/images/images.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/event_subjects.hpp"
 #include "actors/records/image_records.hpp"
@@ -160,8 +161,10 @@ private:
       case table::backups:
         return to_json(record<schema::BackupSpec>());
       case table::images:
-        return to_json(
-            changed(record<schema::ImageSpec>(), [&](auto image) { show_image(records_, at.project, image); }));
+        return to_json(changed(record<schema::ImageSpec>(), [&](auto image) {
+          show_image(records_, at.project, image);
+          image.setLastUsedAt(image_last_used(records_, at.project, at.name()));
+        }));
       case table::aliases:
         return to_json(record<schema::ImageAliasEntry>());
       case table::pools:
@@ -181,16 +184,17 @@ private:
       case table::member_groups:
         return to_json(find_member_group(records_, of_.second).value());
       case table::documents:
-        return document();
+        return document(at);
       default:
         return object_of_kind(at);
     }
   }
 
   // Its resources can be in projects that the reader may not see.
-  std::string document() const {
+  std::string document(const resource_address& at) const {
     auto out = parse_json(to_json(record<schema::Document>()));
     out.erase("resources");
+    out.update({{"name", at.name()}, {"project", at.project}});
     return dump_json(out);
   }
 

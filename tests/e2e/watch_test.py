@@ -108,6 +108,19 @@ class OneServer(RolesTest):
         self.must("DELETE", f"{self.GROUPS}/few")
         self.assertCut(watch.socket)
 
+    def test_a_permission_does_not_pass_to_a_namesake(self):
+        self.create("profiles", "mine")
+        self.group("few", ("project", "/1.0/projects/default", "can_view_events"), ("profile", "/1.0/profiles/mine?project=default", "can_view"))
+        reader = self.member_of("few", "eve")
+        watch, events = self.stream(reader, watch=1, filter="default.profile.>"), self.stream(reader, changes=1, filter="default.profile.*.created")
+        snapshot_of(watch)
+        self.must("POST", "/1.0/profiles/mine", {"name": "renamed"})
+        self.addCleanup(self.must, "DELETE", "/1.0/profiles/renamed")
+        self.create("profiles", "mine", config={"user.x": "private"})
+        self.assertIn("permissions have changed", take(watch)[0]["error"])
+        self.assertNotIn("changes", take(events)[0]["metadata"])
+        self.assertEqual(list(snapshot_of(self.stream(reader, watch=1, filter="default.profile.>"))), ["/1.0/profiles/renamed"])
+
     def test_a_filter_that_cannot_match_is_reported(self):
         for more in ({}, {"watch": 1}):
             self.assertIn('did you mean "instance"', next(iter(self.stream(filter="default.instances.*.start", **more)))["warnings"][0])
@@ -227,10 +240,31 @@ class OneServer(RolesTest):
 class InCluster(ClusterTest):
     def test_a_key_holds_on_every_member(self):
         for verb in ("create", "delete"):
+            first = change_once(self.cluster[0], verb, "once", verb).split()[1]
+            eventually(lambda: all(member.get(f"/1.0/events/history?filter=*.operation.{first}.success") for member in self.cluster), "its events")
             results = {change_once(member, verb, "once", verb) for member in self.cluster}
-            self.assertEqual([one.split()[0] for one in results], ["succeeded"], results)
+            self.assertEqual(results, {f"succeeded {first}\n"})
         self.assertIn("another request", change_once(self.cluster[0], "create", "other", "create"))
         self.assertEqual(self.cluster[0].get("/1.0/instances"), [])
+
+    def test_a_sink_starts_at_the_same_place_on_all_members(self):
+        first, second = self.cluster[0], self.cluster[1]
+
+        def create(name):
+            second.must("POST", "/1.0/profiles", {"name": name})
+            self.addCleanup(first.must, "DELETE", f"/1.0/profiles/{name}")
+            return eventually(lambda: first.get(f"/1.0/events/history?filter=default.profile.{name}.created"), "its event")[0]["cursor"]
+
+        starts = {"a": "beginning", "b": create("a"), "c": "now"}
+        create("b")
+        for name, start in starts.items():
+            first.troupe("sink", "create", name, "file", "--start", start, "--filter", "default.profile.*.created")
+            self.addCleanup(first.troupe, "sink", "delete", name)
+        create("c")
+        for wanted in ("abc", "bc", "c"):
+            eventually(lambda: "".join(names(json.loads(line) for file in second.dir.glob(f"sinks/{wanted[0]}*") for line in file.read_text().splitlines())) == wanted, wanted)
+        first.troupe("sink", "test", "c")
+        self.assertEqual([next(member.dir.glob("sinks/c*")).read_text().count("sink-tested") for member in self.cluster], [1, 1, 1])
 
     def test_workers_on_all_members_outlive_the_one_that_serves_them(self):
         outputs = [start_program(self, member, "work", "@renames")[1] for member in self.cluster]
