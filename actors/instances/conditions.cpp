@@ -18,9 +18,12 @@ namespace {
 // Digests, because the values can be long or secret.
 config_map boot_keys_of(const config_map& config) {
   config_map out;
-  for (const auto& key : changes_at_restart({}, {.config = config}))
-    if (auto value = get(config, key); value != find_instance_key(key)->fallback && !value.empty())
-      out.emplace(key, sha256_hex(value).substr(0, 16));
+  for (const auto& key : changes_at_restart({}, {.config = config})) {
+    std::string_view value = get(config, key), fallback = find_instance_key(key)->fallback;
+    if (value.empty()) continue;
+    if (has_word("true false", fallback)) value = is_true(value) ? "true" : "false";
+    if (value != fallback) out.emplace(key, sha256_hex(value).substr(0, 16));
+  }
   return out;
 }
 

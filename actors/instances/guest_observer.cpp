@@ -54,7 +54,7 @@ guest_addresses global_addresses(const std::vector<link_facts>& links) {
 
 /// A message that runs `work` in the actor, unless this observer has ended.
 resume while_observed(const instance_ptr& me, const std::function<void(const instance_ptr&)>& work) {
-  return {[weak = std::weak_ptr{me}, observer = std::weak_ptr{me->observer}, work] {
+  return resume{[weak = std::weak_ptr{me}, observer = std::weak_ptr{me->observer}, work] {
     if (auto alive = weak.lock(); alive && !observer.expired()) work(alive);
   }};
 }

@@ -38,8 +38,10 @@ unsigned health_setting(const config_map& keys, const std::string& key) {
 
 // Its output is dropped, because who may view the instance sees the result.
 outcome<void> run_command_probe(instance_driver& driver, const live_instance& who, const config_map& keys) {
+  auto command = keys.at("health.command");
+  std::erase(command, '\r');
   exec_plan plan{
-      {"/bin/sh", "-c", killable_probe, keys.at("health.command")},
+      {"/bin/sh", "-c", killable_probe, command},
       {{"PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin:/run/current-system/sw/bin"},
        {"HOME", "/root"}}};
   for (const auto& [key, value] : keys)
@@ -60,8 +62,14 @@ outcome<void> run_health_probe(instance_driver& driver, const live_instance& who
   if (key == "health.command") return run_command_probe(driver, who, keys);
   auto probe = TRY(key == "health.tcp" ? parse_tcp_probe(keys.at(key)) : parse_http_probe(keys.at(key)));
   probe.seconds = health_setting(keys, "health.timeout");
-  auto reply = TRY(driver.probe(who.key, who.leader, probe));
-  return key == "health.tcp" ? outcome<void>{} : check_http_reply(reply);
+  auto reply = driver.probe(who.key, who.leader, probe);
+  bool means_localhost = keys.at(key).find(probe.address) == std::string::npos;
+  if (!reply && reply.error().code != fault::timed_out && means_localhost) {
+    probe.address = "::1";
+    if (auto other = driver.probe(who.key, who.leader, probe)) reply = other;
+  }
+  auto answer = TRY(reply);
+  return key == "health.tcp" ? outcome<void>{} : check_http_reply(answer);
 }
 
 outcome<void> run_health_probes(instance_driver& driver, const live_instance& who, const config_map& keys) {

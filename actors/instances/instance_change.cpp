@@ -227,7 +227,7 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
       auto it = admit(records, request.head->who, std::move(to.wanted));
       if (!it) return tl::unexpected{it.error()};
       auto& before = *it->before;
-      if (auto command = get(it->wanted().config, "health.command");
+      if (auto command = get(it->effective.config, "health.command");
           !restores && !command.empty() && command != get(before.config, "health.command") &&
           !request.head->who.may("can_exec", {"instance", me.project, me.name}))
         return fail(fault::forbidden,

@@ -6,6 +6,7 @@
 #include "messages/config_key.hpp"
 #include "messages/far_time.hpp"
 #include "messages/json_text.hpp"
+#include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -47,7 +48,8 @@ outcome<bool> has_condition(const json& instance, const std::string& wanted) {
            (last.at("status") != 0 || !has_word("stop poweroff exit", last.value("cause", "")));
   if (wanted.ends_with("healthy")) {
     for (const auto* key : {"health.command", "health.tcp", "health.http"})
-      if (instance.at("expanded_config").contains(key)) return now.at("health") == wanted;
+      if (instance.at("expanded_config").contains(key))
+        return now.at("health") == wanted && instance.at("status") != "Frozen";
     return fail(fault::invalid, "It has no health probe; set health.command, health.tcp or health.http");
   }
   return std::ranges::any_of(now.at("addresses"), [&](const json& one) {
@@ -77,6 +79,12 @@ outcome<bool> is_in_state(const remote& on, const std::string& path, const std::
   return wanted == "deleted" ? false : has_condition(*instance, wanted);
 }
 
+// A lost connection has many codes.
+bool is_cut_off(const auto& result, std::initializer_list<fault> unless) {
+  return !result && result.error().code != fault::cancelled && result.error().code != fault::forbidden &&
+         std::ranges::count(unless, result.error().code) == 0;
+}
+
 } // namespace
 
 outcome<void> wait_for_state(const remote& on, const interrupt& stop, const std::string& instance,
@@ -84,8 +92,10 @@ outcome<void> wait_for_state(const remote& on, const interrupt& stop, const std:
   auto here = on.until(stop);
   auto path = "/1.0/instances/" + percent_encoded(instance);
   outcome<bool> there = false;
+  bool has_answered = false;
   auto look = [&] {
     there = is_in_state(here, path, state);
+    has_answered |= there.has_value();
     return there && !*there;
   };
   auto take = [&](const std::string& text) {
@@ -98,8 +108,18 @@ outcome<void> wait_for_state(const remote& on, const interrupt& stop, const std:
             event["metadata"]["action"] == "instance-" + state;
     return !*there && look();
   };
-  auto heard = read_messages(here.at.http(), "/1.0/events?type=lifecycle&project=" + percent_encoded(on.project), look,
-                             take, timeout_s < 0 ? -1 : bounded_wait(timeout_s).count() * 1000);
+  auto deadline = std::chrono::steady_clock::now() + bounded_wait(std::max(timeout_s, 0L));
+  outcome<void> heard;
+  for (;;) { // the daemon may restart
+    auto left_ms = std::max<long>((deadline - std::chrono::steady_clock::now()) / std::chrono::milliseconds{1}, 0);
+    there = false;
+    heard = read_messages(here.at.http(), "/1.0/events?type=lifecycle&project=" + percent_encoded(on.project), look,
+                          take, timeout_s < 0 ? -1 : left_ms);
+    bool was_cut = is_cut_off(heard, {fault::timed_out}) ||
+                   is_cut_off(there, {fault::not_found, fault::invalid, fault::unsupported});
+    if (!has_answered || !was_cut || (timeout_s >= 0 && left_ms == 0)) break;
+    TRY(stop.wait(-1, 0, 500));
+  }
   if (!there) return tl::unexpected{about(instance, there.error())};
   if (*there) return {};
   if (heard) return fail(fault::internal, "The event stream ended");

@@ -19,7 +19,7 @@ async def reconcile(cache: troupe.Cache, _key: str) -> None:
     names = [f"{image}-{n}" for n in range(int(count) + len(lost))]  # fixed names: a stale cache cannot create too many
     wanted = [name for name in names if name not in lost][:int(count)]
     healthy = {name: ip["address"] for name in ours if ours[name]["conditions"]["health"] == "healthy"
-               for ip in ours[name]["conditions"]["addresses"] if "." in ip["address"]}
+               for ip in ours[name]["conditions"]["addresses"] if "." in ip["address"] and ours[name]["status"] != "Frozen"}
     surplus = ours.keys() - lost - set(wanted) if healthy.keys() >= set(wanted) else set()
     backends = {name: healthy[name] for name in healthy if name not in surplus}
     balancer = cache[f"/1.0/networks/{network}/load-balancers/{listen}"].object

@@ -3,12 +3,13 @@
 import os
 import signal
 import socket
+import subprocess
 import unittest
 
 from https_e2e import RolesTest
 from identities import Identity
 from machine_e2e import MachineTest
-from troupe_e2e import eventually
+from troupe_e2e import BIN, eventually
 
 
 class Guest:
@@ -51,7 +52,7 @@ class Guest:
         self.configure("health.interval=1", "health.retries=1", "health.start_period=0")
         for key, why, repair in ((f"health.tcp={port}", "Connection refused", f"mkdir /www; httpd -p 127.0.0.1:{port} -h /www"),
                                  (f"health.http=http://localhost:{port}/up", "HTTP status 404", "touch /www/up"),
-                                 ("health.command=test -e /ready", "Exit status 1", "touch /ready")):
+                                 ("health.command=test -e /ready\r\n", "Exit status 1", "touch /ready")):
             self.configure(key)
             self.wait("unhealthy")
             self.assertRegex(self.contexts("unhealthy")[-1]["reason"], f"{key.split('=')[0]}: .*{why}")
@@ -113,7 +114,7 @@ class Containers(Guest, RolesTest):
         self.assertIn(self.contexts("start-failed")[0]["error"], error)
 
     def test_a_pending_restart_also_by_a_profile(self):
-        self.configure("limits.memory=200MiB", "security.privileged=false")
+        self.configure("limits.memory=200MiB", "security.privileged=no")
         self.configure("security.privileged=true")
         self.wait("restart-required")
         self.configure("security.privileged=")
@@ -144,7 +145,21 @@ class Containers(Guest, RolesTest):
         self.group("editors", ("project", "/1.0/projects/default", "viewer"), ("instance", f"{url}?project=default", "can_edit"))
         self.must("POST", f"{self.IDENTITIES}/tls", {"name": "editor", "certificate": editor.base64, "groups": ["editors"]})
         self.assertEqual([self.call("PATCH", url, {"config": {key: "80"}}, editor)[0] for key in ("health.tcp", "health.command")], [200, 403])
-        self.assertNotIn("health.command", self.daemon.get(url)["config"])
+        self.must("POST", "/1.0/profiles", {"name": "probed", "config": {"health.command": "true"}})
+        self.assertEqual(self.call("PATCH", url, {"profiles": ["default", "probed"]}, editor)[0], 403)
+        self.assertNotIn("health.command", self.daemon.get(url)["expanded_config"])
+
+    def test_a_wait_outlasts_the_daemon(self):
+        self.configure("health.tcp=81")
+        waiting = self.enterContext(subprocess.Popen([BIN / "troupe", "wait", self.name, "healthy", "--timeout", "100"], env=self.daemon.env))
+        self.assertRaises(subprocess.TimeoutExpired, waiting.wait, 2)
+        self.daemon.stop()
+        self.assertRaises(subprocess.TimeoutExpired, waiting.wait, 1)
+        self.daemon.start()
+        self.shell("httpd -p [::1]:81")
+        self.assertEqual(waiting.wait(), 0)
+        self.daemon.turn("freeze", self.name)
+        self.assertIn("is not healthy", self.daemon.troupe("wait", self.name, "healthy", "--timeout", "0", check=False).stderr)
 
     def test_flapping_addresses_cannot_fill_the_log(self):
         self.shell("for round in $(seq 30); do for n in $(seq 40); do ip address add 192.0.2.$n/32 dev eth0; done; ip address flush dev eth0; done")
