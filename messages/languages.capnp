@@ -11,6 +11,5 @@ $javaClass("LanguagesSchema");
 
 annotation goPackage @0xbea97f1023792be0 (file) :Text;
 annotation goImport @0xe130b601260e44b5 (file) :Text;
-annotation goName @0xc2b96012172f8df1 (struct, field, union, enum, enumerant, interface, method, param, annotation, const, group) :Text;
 annotation javaPackage @0x9ee4c8f803b3b596 (file) :Text;
 annotation javaClass @0x9b066bb4881f7cd3 (file) :Text;

@@ -21,21 +21,21 @@ class Api(Routes):
         """Get the server's configuration and environment."""
         return cast("m.Server", await self._send("GET", "/1.0", None, {"with-access-entitlements": with_access_entitlements, "target": target}, {}))
 
-    async def patch_server(self, body: m.ServerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_plan: str | None = None, target: str | None = None) -> m.Empty:
+    async def patch_server(self, body: m.ServerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, target: str | None = None) -> m.Empty:
         """Change keys of the server's configuration."""
-        return cast("m.Empty", await self._send("PATCH", "/1.0", body, {"target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.Empty", await self._send("PATCH", "/1.0", body, {"target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_patch_server(self, body: m.ServerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_plan: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_patch_server(self, body: m.ServerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Change keys of the server's configuration."""
-        return cast("m.OperationPlan", await self._send("PATCH", "/1.0", body, {"plan": True, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("PATCH", "/1.0", body, {"plan": True, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def put_server(self, body: m.ServerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_plan: str | None = None, target: str | None = None) -> m.Empty:
+    async def put_server(self, body: m.ServerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, target: str | None = None) -> m.Empty:
         """Replace the server's configuration."""
-        return cast("m.Empty", await self._send("PUT", "/1.0", body, {"target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.Empty", await self._send("PUT", "/1.0", body, {"target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_put_server(self, body: m.ServerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_plan: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_put_server(self, body: m.ServerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Replace the server's configuration."""
-        return cast("m.OperationPlan", await self._send("PUT", "/1.0", body, {"plan": True, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("PUT", "/1.0", body, {"plan": True, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
     async def get_actors(self) -> list[m.Actor]:
         """List the actors of the supervision tree."""
@@ -45,13 +45,13 @@ class Api(Routes):
         """Stream the messages between actors over a websocket."""
         return self._open("/1.0/actors/trace", {"resource": resource})
 
-    async def post_apply(self, body: m.ApplyPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> Started:
+    async def post_apply(self, body: m.ApplyPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> Started:
         """Bring resources to the state that a document describes."""
-        return cast("Started", await self._send("POST", "/1.0/apply", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("Started", await self._send("POST", "/1.0/apply", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_apply(self, body: m.ApplyPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_apply(self, body: m.ApplyPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
         """Bring resources to the state that a document describes."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/apply", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/apply", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
     async def get_apply_export(self, *, all_projects: bool | None = None, project: str | None = None, targets: bool | None = None) -> dict[str, Any]:
         """Get the document of the existing resources."""
@@ -61,61 +61,61 @@ class Api(Routes):
         """List the group resources."""
         return cast("list[m.GroupResource]", await self._send("GET", "/1.0/auth/groups", None, {"with-access-entitlements": with_access_entitlements, "filter": filter, "recursion": recursion}, {}))
 
-    async def post_auth_groups(self, body: m.AuthGroup | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
+    async def post_auth_groups(self, body: m.AuthGroup | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
         """Create one group."""
-        return cast("dict[str, Any]", await self._send("POST", "/1.0/auth/groups", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/auth/groups", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_auth_groups(self, body: m.AuthGroup | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
+    async def plan_post_auth_groups(self, body: m.AuthGroup | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
         """Create one group."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/auth/groups", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/auth/groups", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_auth_group(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def delete_auth_group(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Delete the group."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/auth/groups/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/auth/groups/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_auth_group(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_delete_auth_group(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Delete the group."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/auth/groups/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/auth/groups/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_auth_group(self, name: str, *, with_access_entitlements: str | None = None) -> m.GroupResource:
         """Get the group."""
         return cast("m.GroupResource", await self._send("GET", f"/1.0/auth/groups/{part(name)}", None, {"with-access-entitlements": with_access_entitlements}, {}))
 
-    async def patch_auth_group(self, name: str, body: m.AuthGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def patch_auth_group(self, name: str, body: m.AuthGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Change fields of the group."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/auth/groups/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/auth/groups/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_auth_group(self, name: str, body: m.AuthGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_patch_auth_group(self, name: str, body: m.AuthGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Change fields of the group."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/auth/groups/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/auth/groups/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_auth_group(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> dict[str, Any]:
+    async def post_auth_group(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> dict[str, Any]:
         """Rename the group."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/auth/groups/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/auth/groups/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_auth_group(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_post_auth_group(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Rename the group."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/auth/groups/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/auth/groups/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_auth_group(self, name: str, body: m.AuthGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def put_auth_group(self, name: str, body: m.AuthGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Update the group."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/auth/groups/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/auth/groups/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_auth_group(self, name: str, body: m.AuthGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_put_auth_group(self, name: str, body: m.AuthGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Update the group."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/auth/groups/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/auth/groups/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_auth_identities(self, *, with_access_entitlements: str | None = None, recursion: int | None = 1) -> list[m.Identity]:
         """List the identities."""
         return cast("list[m.Identity]", await self._send("GET", "/1.0/auth/identities", None, {"with-access-entitlements": with_access_entitlements, "recursion": recursion}, {}))
 
-    async def post_auth_identities_bearer(self, body: m.IdentitiesBearerPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
+    async def post_auth_identities_bearer(self, body: m.IdentitiesBearerPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
         """Create a bearer identity."""
-        return cast("dict[str, Any]", await self._send("POST", "/1.0/auth/identities/bearer", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/auth/identities/bearer", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_auth_identities_bearer(self, body: m.IdentitiesBearerPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
+    async def plan_post_auth_identities_bearer(self, body: m.IdentitiesBearerPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
         """Create a bearer identity."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/auth/identities/bearer", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/auth/identities/bearer", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
     async def get_auth_identities_current(self) -> m.CurrentIdentity:
         """Get the client's identity and permissions."""
@@ -129,41 +129,41 @@ class Api(Routes):
         """List the identities of an authentication method."""
         return cast("list[m.Identity]", await self._send("GET", f"/1.0/auth/identities/{part(method)}", None, {"recursion": recursion}, {}))
 
-    async def delete_auth_identity(self, method: str, id: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def delete_auth_identity(self, method: str, id: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Delete an identity."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/auth/identities/{part(method)}/{part(id)}", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/auth/identities/{part(method)}/{part(id)}", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_auth_identity(self, method: str, id: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_delete_auth_identity(self, method: str, id: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Delete an identity."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/auth/identities/{part(method)}/{part(id)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/auth/identities/{part(method)}/{part(id)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_auth_identity(self, method: str, id: str, *, with_access_entitlements: str | None = None) -> m.Identity:
         """Get an identity."""
         return cast("m.Identity", await self._send("GET", f"/1.0/auth/identities/{part(method)}/{part(id)}", None, {"with-access-entitlements": with_access_entitlements}, {}))
 
-    async def patch_auth_identity(self, method: str, id: str, body: m.IdentityPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def patch_auth_identity(self, method: str, id: str, body: m.IdentityPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Change fields of an identity."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/auth/identities/{part(method)}/{part(id)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/auth/identities/{part(method)}/{part(id)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_auth_identity(self, method: str, id: str, body: m.IdentityPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_patch_auth_identity(self, method: str, id: str, body: m.IdentityPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Change fields of an identity."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/auth/identities/{part(method)}/{part(id)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/auth/identities/{part(method)}/{part(id)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_auth_identity(self, method: str, id: str, body: m.IdentityPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def put_auth_identity(self, method: str, id: str, body: m.IdentityPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Update an identity."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/auth/identities/{part(method)}/{part(id)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/auth/identities/{part(method)}/{part(id)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_auth_identity(self, method: str, id: str, body: m.IdentityPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_put_auth_identity(self, method: str, id: str, body: m.IdentityPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Update an identity."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/auth/identities/{part(method)}/{part(id)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/auth/identities/{part(method)}/{part(id)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_auth_identity_token(self, method: str, id: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def delete_auth_identity_token(self, method: str, id: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Revoke the token of a bearer identity."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/auth/identities/{part(method)}/{part(id)}/token", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/auth/identities/{part(method)}/{part(id)}/token", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_auth_identity_token(self, method: str, id: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_delete_auth_identity_token(self, method: str, id: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Revoke the token of a bearer identity."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/auth/identities/{part(method)}/{part(id)}/token", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/auth/identities/{part(method)}/{part(id)}/token", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def post_auth_identity_token(self, method: str, id: str, body: m.IdentityBearerTokenPost | None = None, *, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None) -> m.IdentityBearerToken:
         """Issue the token of a bearer identity."""
@@ -173,49 +173,49 @@ class Api(Routes):
         """List the identity provider group resources."""
         return cast("list[m.IdentityProviderGroupResource]", await self._send("GET", "/1.0/auth/identity-provider-groups", None, {"with-access-entitlements": with_access_entitlements, "filter": filter, "recursion": recursion}, {}))
 
-    async def post_auth_identity_provider_groups(self, body: m.IdentityProviderGroup | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
+    async def post_auth_identity_provider_groups(self, body: m.IdentityProviderGroup | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
         """Create one identity provider group."""
-        return cast("dict[str, Any]", await self._send("POST", "/1.0/auth/identity-provider-groups", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/auth/identity-provider-groups", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_auth_identity_provider_groups(self, body: m.IdentityProviderGroup | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
+    async def plan_post_auth_identity_provider_groups(self, body: m.IdentityProviderGroup | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
         """Create one identity provider group."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/auth/identity-provider-groups", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/auth/identity-provider-groups", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_auth_identity_provider_group(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def delete_auth_identity_provider_group(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Delete the identity provider group."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/auth/identity-provider-groups/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/auth/identity-provider-groups/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_auth_identity_provider_group(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_delete_auth_identity_provider_group(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Delete the identity provider group."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/auth/identity-provider-groups/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/auth/identity-provider-groups/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_auth_identity_provider_group(self, name: str, *, with_access_entitlements: str | None = None) -> m.IdentityProviderGroupResource:
         """Get the identity provider group."""
         return cast("m.IdentityProviderGroupResource", await self._send("GET", f"/1.0/auth/identity-provider-groups/{part(name)}", None, {"with-access-entitlements": with_access_entitlements}, {}))
 
-    async def patch_auth_identity_provider_group(self, name: str, body: m.IdentityProviderGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def patch_auth_identity_provider_group(self, name: str, body: m.IdentityProviderGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Change fields of the identity provider group."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/auth/identity-provider-groups/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/auth/identity-provider-groups/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_auth_identity_provider_group(self, name: str, body: m.IdentityProviderGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_patch_auth_identity_provider_group(self, name: str, body: m.IdentityProviderGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Change fields of the identity provider group."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/auth/identity-provider-groups/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/auth/identity-provider-groups/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_auth_identity_provider_group(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> dict[str, Any]:
+    async def post_auth_identity_provider_group(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> dict[str, Any]:
         """Rename the identity provider group."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/auth/identity-provider-groups/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/auth/identity-provider-groups/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_auth_identity_provider_group(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_post_auth_identity_provider_group(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Rename the identity provider group."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/auth/identity-provider-groups/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/auth/identity-provider-groups/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_auth_identity_provider_group(self, name: str, body: m.IdentityProviderGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def put_auth_identity_provider_group(self, name: str, body: m.IdentityProviderGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Update the identity provider group."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/auth/identity-provider-groups/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/auth/identity-provider-groups/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_auth_identity_provider_group(self, name: str, body: m.IdentityProviderGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_put_auth_identity_provider_group(self, name: str, body: m.IdentityProviderGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Update the identity provider group."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/auth/identity-provider-groups/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/auth/identity-provider-groups/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_auth_permissions(self, *, entity_type: str | None = None, project: str | None = None, recursion: int | None = None) -> list[m.PermissionInfo]:
         """List the permissions that can be granted."""
@@ -225,53 +225,53 @@ class Api(Routes):
         """List the backup job resources."""
         return cast("list[m.BackupJobResource]", await self._send("GET", "/1.0/backup-jobs", None, {"with-access-entitlements": with_access_entitlements, "filter": filter, "recursion": recursion}, {}))
 
-    async def post_backup_jobs(self, body: m.JobsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
+    async def post_backup_jobs(self, body: m.JobsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
         """Create one backup job."""
-        return cast("dict[str, Any]", await self._send("POST", "/1.0/backup-jobs", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/backup-jobs", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_backup_jobs(self, body: m.JobsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
+    async def plan_post_backup_jobs(self, body: m.JobsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
         """Create one backup job."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/backup-jobs", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/backup-jobs", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_backup_job(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def delete_backup_job(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Delete the backup job."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/backup-jobs/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/backup-jobs/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_backup_job(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_delete_backup_job(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Delete the backup job."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/backup-jobs/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/backup-jobs/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_backup_job(self, name: str, *, with_access_entitlements: str | None = None) -> m.BackupJobResource:
         """Get the backup job."""
         return cast("m.BackupJobResource", await self._send("GET", f"/1.0/backup-jobs/{part(name)}", None, {"with-access-entitlements": with_access_entitlements}, {}))
 
-    async def patch_backup_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def patch_backup_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Change fields of the backup job."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/backup-jobs/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/backup-jobs/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_backup_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_patch_backup_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Change fields of the backup job."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/backup-jobs/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/backup-jobs/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_backup_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def put_backup_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Update the backup job."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/backup-jobs/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/backup-jobs/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_backup_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_put_backup_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Update the backup job."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/backup-jobs/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/backup-jobs/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_backup_job_backups(self, name: str, *, target: str | None = None) -> list[m.StoredBackup]:
         """List the backups in a job's repository."""
         return cast("list[m.StoredBackup]", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/backups", None, {"target": target}, {}))
 
-    async def delete_backup_job_backup(self, name: str, backup: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> Started:
+    async def delete_backup_job_backup(self, name: str, backup: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> Started:
         """Delete a backup from the repository."""
-        return cast("Started", await self._send("DELETE", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}", None, {"target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("DELETE", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}", None, {"target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_backup_job_backup(self, name: str, backup: str, body: m.StoredBackupPut | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> Started:
+    async def put_backup_job_backup(self, name: str, backup: str, body: m.StoredBackupPut | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> Started:
         """Pin or unpin a backup."""
-        return cast("Started", await self._send("PUT", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}", body, {"target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("PUT", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}", body, {"target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_backup_job_backup_entries(self, name: str, backup: str, *, path: str | None = None, target: str | None = None) -> list[m.StoredFile]:
         """List a directory in a backup."""
@@ -281,17 +281,17 @@ class Api(Routes):
         """Download a file from a backup, or a directory as a tar archive."""
         return cast("bytes", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/files", None, {"path": path, "target": target}, {}))
 
-    async def post_backup_job_backup_restore(self, name: str, backup: str, body: m.StoredBackupPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> Started:
+    async def post_backup_job_backup_restore(self, name: str, backup: str, body: m.StoredBackupPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> Started:
         """Restore an instance, a volume or the configuration."""
-        return cast("Started", await self._send("POST", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/restore", body, {"target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/restore", body, {"target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_backup_job_state(self, name: str) -> list[m.JobState]:
         """Get a backup job's state on each cluster member."""
         return cast("list[m.JobState]", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/state", None, {}, {}))
 
-    async def post_backup_job_state(self, name: str, body: m.JobStatePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> Started:
+    async def post_backup_job_state(self, name: str, body: m.JobStatePost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> Started:
         """Start an action of a backup job."""
-        return cast("Started", await self._send("POST", f"/1.0/backup-jobs/{part(name)}/state", body, {"target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/backup-jobs/{part(name)}/state", body, {"target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_backup_status(self, *, all_projects: bool | None = None, project: str | None = None, volumes: bool | None = None) -> list[m.BackupStatus]:
         """List the last snapshot, backup and replica of each instance and volume."""
@@ -305,33 +305,33 @@ class Api(Routes):
         """Trust a certificate, or issue a token."""
         return cast("Started | dict[str, Any]", await self._send("POST", "/1.0/certificates", body, {}, {}))
 
-    async def delete_certificate(self, fingerprint: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def delete_certificate(self, fingerprint: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Remove a certificate from the trust store."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/certificates/{part(fingerprint)}", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/certificates/{part(fingerprint)}", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_certificate(self, fingerprint: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_delete_certificate(self, fingerprint: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Remove a certificate from the trust store."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/certificates/{part(fingerprint)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/certificates/{part(fingerprint)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_certificate(self, fingerprint: str, *, with_access_entitlements: str | None = None) -> m.Certificate:
         """Get a trusted certificate."""
         return cast("m.Certificate", await self._send("GET", f"/1.0/certificates/{part(fingerprint)}", None, {"with-access-entitlements": with_access_entitlements}, {}))
 
-    async def patch_certificate(self, fingerprint: str, body: m.CertificatePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def patch_certificate(self, fingerprint: str, body: m.CertificatePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Change fields of a trusted certificate."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/certificates/{part(fingerprint)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/certificates/{part(fingerprint)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_certificate(self, fingerprint: str, body: m.CertificatePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_patch_certificate(self, fingerprint: str, body: m.CertificatePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Change fields of a trusted certificate."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/certificates/{part(fingerprint)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/certificates/{part(fingerprint)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_certificate(self, fingerprint: str, body: m.CertificatePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def put_certificate(self, fingerprint: str, body: m.CertificatePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Update a trusted certificate."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/certificates/{part(fingerprint)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/certificates/{part(fingerprint)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_certificate(self, fingerprint: str, body: m.CertificatePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_put_certificate(self, fingerprint: str, body: m.CertificatePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Update a trusted certificate."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/certificates/{part(fingerprint)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/certificates/{part(fingerprint)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_cloud(self) -> m.Cloud:
         """Get the state of the cloud."""
@@ -429,25 +429,25 @@ class Api(Routes):
         """Update a member."""
         return cast("m.Empty", await self._send("PUT", f"/1.0/cluster/members/{part(name)}", body, {}, {"If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_cluster_member_failover(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> Started:
+    async def post_cluster_member_failover(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> Started:
         """Take over the instances of an offline member."""
-        return cast("Started", await self._send("POST", f"/1.0/cluster/members/{part(name)}/failover", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/cluster/members/{part(name)}/failover", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_cluster_member_failover(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_post_cluster_member_failover(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Take over the instances of an offline member."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/cluster/members/{part(name)}/failover", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/cluster/members/{part(name)}/failover", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_cluster_member_state(self, name: str) -> m.MemberState:
         """Get a member's load and storage usage."""
         return cast("m.MemberState", await self._send("GET", f"/1.0/cluster/members/{part(name)}/state", None, {}, {}))
 
-    async def post_cluster_member_state(self, name: str, body: m.ClusterMemberStatePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> Started:
+    async def post_cluster_member_state(self, name: str, body: m.ClusterMemberStatePost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> Started:
         """Evacuate or restore a member."""
-        return cast("Started", await self._send("POST", f"/1.0/cluster/members/{part(name)}/state", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/cluster/members/{part(name)}/state", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_cluster_member_state(self, name: str, body: m.ClusterMemberStatePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_post_cluster_member_state(self, name: str, body: m.ClusterMemberStatePost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Evacuate or restore a member."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/cluster/members/{part(name)}/state", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/cluster/members/{part(name)}/state", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def post_cluster_placement(self, body: m.CreateInstance | None = None, *, project: str | None = None, target: str | None = None) -> m.Placement:
         """Show on which member a new instance would be placed."""
@@ -457,13 +457,13 @@ class Api(Routes):
         """Plan the moves that even out the members' loads."""
         return cast("m.RebalancePlan", await self._send("GET", "/1.0/cluster/rebalance", None, {"batch": batch, "threshold": threshold}, {}))
 
-    async def post_cluster_rebalance(self, body: m.RebalancePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> Started:
+    async def post_cluster_rebalance(self, body: m.RebalancePost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> Started:
         """Plan and make these moves."""
-        return cast("Started", await self._send("POST", "/1.0/cluster/rebalance", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("Started", await self._send("POST", "/1.0/cluster/rebalance", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_cluster_rebalance(self, body: m.RebalancePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
+    async def plan_post_cluster_rebalance(self, body: m.RebalancePost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
         """Plan and make these moves."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/cluster/rebalance", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/cluster/rebalance", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
     async def post_cluster_restore(self, body: bytes | None = None, *, dry_run: bool | None = None) -> Started:
         """Restore a cluster backup."""
@@ -481,25 +481,25 @@ class Api(Routes):
         """Get a document's resources and their drift."""
         return cast("m.Document", await self._send("GET", f"/1.0/documents/{part(name)}", None, {"project": project}, {}))
 
-    async def post_document_release(self, name: str, body: m.DocumentReleasePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+    async def post_document_release(self, name: str, body: m.DocumentReleasePost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Stop managing resources of a document."""
-        return cast("Started", await self._send("POST", f"/1.0/documents/{part(name)}/release", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/documents/{part(name)}/release", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_document_release(self, name: str, body: m.DocumentReleasePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_document_release(self, name: str, body: m.DocumentReleasePost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Stop managing resources of a document."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/documents/{part(name)}/release", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/documents/{part(name)}/release", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_document_revert(self, name: str, body: m.RevertPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+    async def post_document_revert(self, name: str, body: m.RevertPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Revert a document's last apply."""
-        return cast("Started", await self._send("POST", f"/1.0/documents/{part(name)}/revert", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/documents/{part(name)}/revert", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_document_revert(self, name: str, body: m.RevertPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_document_revert(self, name: str, body: m.RevertPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Revert a document's last apply."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/documents/{part(name)}/revert", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/documents/{part(name)}/revert", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    def open_events(self, *, all_projects: bool | None = None, changes: bool | None = None, cursors: str | None = None, durable: str | None = None, level: str | None = None, operation: str | None = None, position: str | None = None, principal: str | None = None, project: str | None = None, snapshot: bool | None = None, since: str | None = None, filter: str | None = None, type: str | None = None) -> Stream:
+    def open_events(self, *, ack_timeout: int | None = None, all_projects: bool | None = None, changes: bool | None = None, cursors: str | None = None, durable: str | None = None, level: str | None = None, operation: str | None = None, position: str | None = None, prefetch: int | None = None, principal: str | None = None, project: str | None = None, snapshot: bool | None = None, since: str | None = None, filter: str | None = None, type: str | None = None, watch: bool | None = None, worker: bool | None = None) -> Stream:
         """Stream events over a websocket."""
-        return self._open("/1.0/events", {"all-projects": all_projects, "changes": changes, "cursors": cursors, "durable": durable, "level": level, "operation": operation, "position": position, "principal": principal, "project": project, "snapshot": snapshot, "since": since, "filter": filter, "type": type})
+        return self._open("/1.0/events", {"ack_timeout": ack_timeout, "all-projects": all_projects, "changes": changes, "cursors": cursors, "durable": durable, "level": level, "operation": operation, "position": position, "prefetch": prefetch, "principal": principal, "project": project, "snapshot": snapshot, "since": since, "filter": filter, "type": type, "watch": watch, "worker": worker})
 
     async def get_events_history(self, *, after: str | None = None, all_projects: bool | None = None, before: int | None = None, entity: str | None = None, level: str | None = None, limit: int | None = None, operation: str | None = None, principal: str | None = None, project: str | None = None, id: str | None = None, filter: str | None = None, type: str | None = None, until: str | None = None) -> list[m.Event]:
         """List stored events."""
@@ -509,29 +509,29 @@ class Api(Routes):
         """Erase a value from the stored events and operations."""
         return cast("m.HistoryErasure", await self._send("POST", "/1.0/events/history/erase", body, {}, {}))
 
-    async def post_events_history_revert(self, event: str, body: m.RevertPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> Started:
+    async def post_events_history_revert(self, event: str, body: m.RevertPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> Started:
         """Revert the change of an event."""
-        return cast("Started", await self._send("POST", f"/1.0/events/history/{part(event)}/revert", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("Started", await self._send("POST", f"/1.0/events/history/{part(event)}/revert", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_events_history_revert(self, event: str, body: m.RevertPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_events_history_revert(self, event: str, body: m.RevertPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
         """Revert the change of an event."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/events/history/{part(event)}/revert", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/events/history/{part(event)}/revert", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def get_events_subscriptions(self, *, recursion: int | None = 1) -> list[m.Subscription]:
+    async def get_events_subscriptions(self, *, project: str | None = None, recursion: int | None = 1) -> list[m.Subscription]:
         """List the durable subscriptions."""
-        return cast("list[m.Subscription]", await self._send("GET", "/1.0/events/subscriptions", None, {"recursion": recursion}, {}))
+        return cast("list[m.Subscription]", await self._send("GET", "/1.0/events/subscriptions", None, {"project": project, "recursion": recursion}, {}))
 
-    async def delete_events_subscription(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> m.Empty:
+    async def delete_events_subscription(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.Empty:
         """Delete a durable subscription."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/events/subscriptions/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/events/subscriptions/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_delete_events_subscription(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
+    async def plan_delete_events_subscription(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete a durable subscription."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/events/subscriptions/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/events/subscriptions/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def get_events_subscription(self, name: str) -> m.Subscription:
+    async def get_events_subscription(self, name: str, *, project: str | None = None) -> m.Subscription:
         """Get a durable subscription."""
-        return cast("m.Subscription", await self._send("GET", f"/1.0/events/subscriptions/{part(name)}", None, {}, {}))
+        return cast("m.Subscription", await self._send("GET", f"/1.0/events/subscriptions/{part(name)}", None, {"project": project}, {}))
 
     def open_figures(self) -> Stream:
         """Stream metrics and instance states over a websocket."""
@@ -553,89 +553,89 @@ class Api(Routes):
         """List the images."""
         return cast("list[m.Image]", await self._send("GET", "/1.0/images", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_images(self, body: m.ImagesPost | bytes | None = None, *, idempotency_key: str | None = None, filename: str | None = None, fingerprint: str | None = None, profiles: str | None = None, properties: str | None = None, public: bool | None = None, secret: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> Started:
+    async def post_images(self, body: m.ImagesPost | bytes | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, filename: str | None = None, fingerprint: str | None = None, profiles: str | None = None, properties: str | None = None, public: bool | None = None, secret: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> Started:
         """Download, publish or upload an image."""
-        return cast("Started", await self._send("POST", "/1.0/images", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-LXD-filename": filename, "X-LXD-fingerprint": fingerprint, "X-LXD-profiles": profiles, "X-LXD-properties": properties, "X-LXD-public": public, "X-LXD-secret": secret, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("Started", await self._send("POST", "/1.0/images", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-LXD-filename": filename, "X-LXD-fingerprint": fingerprint, "X-LXD-profiles": profiles, "X-LXD-properties": properties, "X-LXD-public": public, "X-LXD-secret": secret, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_images(self, body: m.ImagesPost | bytes | None = None, *, idempotency_key: str | None = None, filename: str | None = None, fingerprint: str | None = None, profiles: str | None = None, properties: str | None = None, public: bool | None = None, secret: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_images(self, body: m.ImagesPost | bytes | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, filename: str | None = None, fingerprint: str | None = None, profiles: str | None = None, properties: str | None = None, public: bool | None = None, secret: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
         """Download, publish or upload an image."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/images", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-LXD-filename": filename, "X-LXD-fingerprint": fingerprint, "X-LXD-profiles": profiles, "X-LXD-properties": properties, "X-LXD-public": public, "X-LXD-secret": secret, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/images", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-LXD-filename": filename, "X-LXD-fingerprint": fingerprint, "X-LXD-profiles": profiles, "X-LXD-properties": properties, "X-LXD-public": public, "X-LXD-secret": secret, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
     async def get_images_aliases(self, *, project: str | None = None, recursion: int | None = 1) -> list[m.ImageAliasEntry]:
         """List the image aliases."""
         return cast("list[m.ImageAliasEntry]", await self._send("GET", "/1.0/images/aliases", None, {"project": project, "recursion": recursion}, {}))
 
-    async def post_images_aliases(self, body: m.ImageAliasesPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_images_aliases(self, body: m.ImageAliasesPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> dict[str, Any]:
         """Create an image alias."""
-        return cast("dict[str, Any]", await self._send("POST", "/1.0/images/aliases", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/images/aliases", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_images_aliases(self, body: m.ImageAliasesPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_images_aliases(self, body: m.ImageAliasesPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
         """Create an image alias."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/images/aliases", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/images/aliases", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_images_alias(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def delete_images_alias(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Delete an image alias."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/images/aliases/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/images/aliases/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_images_alias(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_images_alias(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete an image alias."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/images/aliases/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/images/aliases/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_images_alias(self, name: str, *, project: str | None = None) -> m.ImageAliasEntry:
         """Get an image alias."""
         return cast("m.ImageAliasEntry", await self._send("GET", f"/1.0/images/aliases/{part(name)}", None, {"project": project}, {}))
 
-    async def patch_images_alias(self, name: str, body: m.ImageAliasPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def patch_images_alias(self, name: str, body: m.ImageAliasPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Change fields of an image alias."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/images/aliases/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/images/aliases/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_images_alias(self, name: str, body: m.ImageAliasPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_images_alias(self, name: str, body: m.ImageAliasPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Change fields of an image alias."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/images/aliases/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/images/aliases/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_images_alias(self, name: str, body: m.ImageAliasRename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_images_alias(self, name: str, body: m.ImageAliasRename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
         """Rename an image alias."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/images/aliases/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/images/aliases/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_images_alias(self, name: str, body: m.ImageAliasRename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_images_alias(self, name: str, body: m.ImageAliasRename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Rename an image alias."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/images/aliases/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/images/aliases/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_images_alias(self, name: str, body: m.ImageAliasPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def put_images_alias(self, name: str, body: m.ImageAliasPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Update an image alias."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/images/aliases/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/images/aliases/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_images_alias(self, name: str, body: m.ImageAliasPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_images_alias(self, name: str, body: m.ImageAliasPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update an image alias."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/images/aliases/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/images/aliases/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_image(self, fingerprint: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+    async def delete_image(self, fingerprint: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Delete an image."""
-        return cast("Started", await self._send("DELETE", f"/1.0/images/{part(fingerprint)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("DELETE", f"/1.0/images/{part(fingerprint)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_image(self, fingerprint: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_image(self, fingerprint: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete an image."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/images/{part(fingerprint)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/images/{part(fingerprint)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_image(self, fingerprint: str, *, with_access_entitlements: str | None = None, project: str | None = None, secret: str | None = None) -> m.Image:
         """Get an image."""
         return cast("m.Image", await self._send("GET", f"/1.0/images/{part(fingerprint)}", None, {"with-access-entitlements": with_access_entitlements, "project": project, "secret": secret}, {}))
 
-    async def patch_image(self, fingerprint: str, body: m.ImagePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def patch_image(self, fingerprint: str, body: m.ImagePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Change fields of an image."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/images/{part(fingerprint)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/images/{part(fingerprint)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_image(self, fingerprint: str, body: m.ImagePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_image(self, fingerprint: str, body: m.ImagePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Change fields of an image."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/images/{part(fingerprint)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/images/{part(fingerprint)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_image(self, fingerprint: str, body: m.ImagePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def put_image(self, fingerprint: str, body: m.ImagePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Update an image."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/images/{part(fingerprint)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/images/{part(fingerprint)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_image(self, fingerprint: str, body: m.ImagePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_image(self, fingerprint: str, body: m.ImagePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update an image."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/images/{part(fingerprint)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/images/{part(fingerprint)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_image_export(self, fingerprint: str, *, project: str | None = None, secret: str | None = None) -> bytes:
         """Download an image's files."""
@@ -645,13 +645,13 @@ class Api(Routes):
         """Push an image to another server."""
         return cast("Started", await self._send("POST", f"/1.0/images/{part(fingerprint)}/export", body, {"project": project}, {"X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_image_refresh(self, fingerprint: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+    async def post_image_refresh(self, fingerprint: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Update an image from its source."""
-        return cast("Started", await self._send("POST", f"/1.0/images/{part(fingerprint)}/refresh", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/images/{part(fingerprint)}/refresh", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_image_refresh(self, fingerprint: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_image_refresh(self, fingerprint: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update an image from its source."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/images/{part(fingerprint)}/refresh", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/images/{part(fingerprint)}/refresh", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def post_image_secret(self, fingerprint: str, *, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Issue a secret for downloading a private image."""
@@ -661,85 +661,85 @@ class Api(Routes):
         """List the instances."""
         return cast("list[m.Instance]", await self._send("GET", "/1.0/instances", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "instance-type": instance_type, "project": project, "recursion": recursion}, {}))
 
-    async def post_instances(self, body: m.CreateInstance | bytes | None = None, *, idempotency_key: str | None = None, name: str | None = None, pool: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None, target: str | None = None) -> Started:
+    async def post_instances(self, body: m.CreateInstance | bytes | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, name: str | None = None, pool: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None, target: str | None = None) -> Started:
         """Create an instance, or import a backup."""
-        return cast("Started", await self._send("POST", "/1.0/instances", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-LXD-name": name, "X-LXD-pool": pool, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("Started", await self._send("POST", "/1.0/instances", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-LXD-name": name, "X-LXD-pool": pool, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_instances(self, body: m.CreateInstance | bytes | None = None, *, idempotency_key: str | None = None, name: str | None = None, pool: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_post_instances(self, body: m.CreateInstance | bytes | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, name: str | None = None, pool: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Create an instance, or import a backup."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/instances", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-LXD-name": name, "X-LXD-pool": pool, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/instances", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-LXD-name": name, "X-LXD-pool": pool, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
     async def put_instances(self, body: m.InstancesPut | None = None, *, project: str | None = None) -> Started:
         """Change the state of all instances."""
         return cast("Started", await self._send("PUT", "/1.0/instances", body, {"project": project}, {}))
 
-    async def delete_instance(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None, project: str | None = None, trash: bool | None = None) -> Started:
+    async def delete_instance(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None, project: str | None = None, trash: bool | None = None) -> Started:
         """Delete an instance."""
-        return cast("Started", await self._send("DELETE", f"/1.0/instances/{part(name)}", None, {"force": force, "project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("DELETE", f"/1.0/instances/{part(name)}", None, {"force": force, "project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_instance(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None, project: str | None = None, trash: bool | None = None) -> m.OperationPlan:
+    async def plan_delete_instance(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None, project: str | None = None, trash: bool | None = None) -> m.OperationPlan:
         """Delete an instance."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/instances/{part(name)}", None, {"plan": True, "force": force, "project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/instances/{part(name)}", None, {"plan": True, "force": force, "project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_instance(self, name: str, *, with_access_entitlements: str | None = None, project: str | None = None, recursion: int | None = None) -> m.Instance:
         """Get an instance."""
         return cast("m.Instance", await self._send("GET", f"/1.0/instances/{part(name)}", None, {"with-access-entitlements": with_access_entitlements, "project": project, "recursion": recursion}, {}))
 
-    async def patch_instance(self, name: str, body: m.UpdateInstance | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> m.Empty:
+    async def patch_instance(self, name: str, body: m.UpdateInstance | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> m.Empty:
         """Change fields of an instance."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/instances/{part(name)}", body, {"project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/instances/{part(name)}", body, {"project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_instance(self, name: str, body: m.UpdateInstance | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> m.OperationPlan:
+    async def plan_patch_instance(self, name: str, body: m.UpdateInstance | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> m.OperationPlan:
         """Change fields of an instance."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/instances/{part(name)}", body, {"plan": True, "project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/instances/{part(name)}", body, {"plan": True, "project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_instance(self, name: str, body: m.RenameInstance | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> Started:
+    async def post_instance(self, name: str, body: m.RenameInstance | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> Started:
         """Rename, move or migrate an instance."""
-        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}", body, {"project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}", body, {"project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_instance(self, name: str, body: m.RenameInstance | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.OperationPlan:
+    async def plan_post_instance(self, name: str, body: m.RenameInstance | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.OperationPlan:
         """Rename, move or migrate an instance."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}", body, {"plan": True, "project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}", body, {"plan": True, "project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_instance(self, name: str, body: m.UpdateInstance | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> Started:
+    async def put_instance(self, name: str, body: m.UpdateInstance | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> Started:
         """Update an instance, or restore a snapshot."""
-        return cast("Started", await self._send("PUT", f"/1.0/instances/{part(name)}", body, {"project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("PUT", f"/1.0/instances/{part(name)}", body, {"project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_instance(self, name: str, body: m.UpdateInstance | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> m.OperationPlan:
+    async def plan_put_instance(self, name: str, body: m.UpdateInstance | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> m.OperationPlan:
         """Update an instance, or restore a snapshot."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/instances/{part(name)}", body, {"plan": True, "project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/instances/{part(name)}", body, {"plan": True, "project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_instance_backups(self, name: str, *, project: str | None = None, recursion: int | None = 1) -> list[m.BackupSpec]:
         """List an instance's backups."""
         return cast("list[m.BackupSpec]", await self._send("GET", f"/1.0/instances/{part(name)}/backups", None, {"project": project, "recursion": recursion}, {}))
 
-    async def post_instance_backups(self, name: str, body: m.BackupsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+    async def post_instance_backups(self, name: str, body: m.BackupsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Create a backup."""
-        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/backups", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/backups", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_instance_backups(self, name: str, body: m.BackupsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_instance_backups(self, name: str, body: m.BackupsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Create a backup."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}/backups", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}/backups", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_instance_backup(self, name: str, backup: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+    async def delete_instance_backup(self, name: str, backup: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Delete a backup."""
-        return cast("Started", await self._send("DELETE", f"/1.0/instances/{part(name)}/backups/{part(backup)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("DELETE", f"/1.0/instances/{part(name)}/backups/{part(backup)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_instance_backup(self, name: str, backup: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_instance_backup(self, name: str, backup: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete a backup."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/instances/{part(name)}/backups/{part(backup)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/instances/{part(name)}/backups/{part(backup)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_instance_backup(self, name: str, backup: str, *, project: str | None = None) -> m.BackupSpec:
         """Get a backup."""
         return cast("m.BackupSpec", await self._send("GET", f"/1.0/instances/{part(name)}/backups/{part(backup)}", None, {"project": project}, {}))
 
-    async def post_instance_backup(self, name: str, backup: str, body: m.BackupPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+    async def post_instance_backup(self, name: str, backup: str, body: m.BackupPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Rename a backup."""
-        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/backups/{part(backup)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/backups/{part(backup)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_instance_backup(self, name: str, backup: str, body: m.BackupPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_instance_backup(self, name: str, backup: str, body: m.BackupPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Rename a backup."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}/backups/{part(backup)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}/backups/{part(backup)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_instance_backup_export(self, name: str, backup: str, *, project: str | None = None) -> bytes:
         """Download a backup."""
@@ -829,85 +829,85 @@ class Api(Routes):
         """Check an instance's NICs and their networks."""
         return cast("list[m.NetworkFinding]", await self._send("GET", f"/1.0/instances/{part(name)}/network-doctor", None, {}, {}))
 
-    async def post_instance_rebuild(self, name: str, body: m.RebuildInstance | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> Started:
+    async def post_instance_rebuild(self, name: str, body: m.RebuildInstance | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> Started:
         """Rebuild an instance from an image."""
-        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/rebuild", body, {"project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/rebuild", body, {"project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_instance_rebuild(self, name: str, body: m.RebuildInstance | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> m.OperationPlan:
+    async def plan_post_instance_rebuild(self, name: str, body: m.RebuildInstance | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> m.OperationPlan:
         """Rebuild an instance from an image."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}/rebuild", body, {"plan": True, "project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}/rebuild", body, {"plan": True, "project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_instance_retention(self, name: str, *, keep_daily: int | None = None, keep_hourly: int | None = None, keep_monthly: int | None = None, keep_weekly: int | None = None, project: str | None = None) -> list[m.RetainedSnapshot]:
         """Show which snapshots the retention policy keeps."""
         return cast("list[m.RetainedSnapshot]", await self._send("GET", f"/1.0/instances/{part(name)}/retention", None, {"keep-daily": keep_daily, "keep-hourly": keep_hourly, "keep-monthly": keep_monthly, "keep-weekly": keep_weekly, "project": project}, {}))
 
-    async def post_instance_retention(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+    async def post_instance_retention(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Delete the snapshots that the retention policy does not keep."""
-        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/retention", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/retention", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_instance_retention(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_instance_retention(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete the snapshots that the retention policy does not keep."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}/retention", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}/retention", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_instance_snapshots(self, name: str, *, project: str | None = None, recursion: int | None = 1) -> list[m.Snapshot]:
         """List an instance's snapshots."""
         return cast("list[m.Snapshot]", await self._send("GET", f"/1.0/instances/{part(name)}/snapshots", None, {"project": project, "recursion": recursion}, {}))
 
-    async def post_instance_snapshots(self, name: str, body: m.SnapshotsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+    async def post_instance_snapshots(self, name: str, body: m.SnapshotsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Create a snapshot."""
-        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/snapshots", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/snapshots", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_instance_snapshots(self, name: str, body: m.SnapshotsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_instance_snapshots(self, name: str, body: m.SnapshotsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Create a snapshot."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}/snapshots", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}/snapshots", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_instance_snapshot(self, name: str, snapshot: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, disk_volumes: str | None = None, project: str | None = None) -> Started:
+    async def delete_instance_snapshot(self, name: str, snapshot: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, disk_volumes: str | None = None, project: str | None = None) -> Started:
         """Delete a snapshot."""
-        return cast("Started", await self._send("DELETE", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", None, {"disk-volumes": disk_volumes, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("DELETE", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", None, {"disk-volumes": disk_volumes, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_instance_snapshot(self, name: str, snapshot: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, disk_volumes: str | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_instance_snapshot(self, name: str, snapshot: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, disk_volumes: str | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete a snapshot."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", None, {"plan": True, "disk-volumes": disk_volumes, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", None, {"plan": True, "disk-volumes": disk_volumes, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_instance_snapshot(self, name: str, snapshot: str, *, project: str | None = None) -> m.Snapshot:
         """Get a snapshot."""
         return cast("m.Snapshot", await self._send("GET", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", None, {"project": project}, {}))
 
-    async def patch_instance_snapshot(self, name: str, snapshot: str, body: m.SnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+    async def patch_instance_snapshot(self, name: str, snapshot: str, body: m.SnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Update a snapshot's expiry."""
-        return cast("Started", await self._send("PATCH", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("PATCH", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_instance_snapshot(self, name: str, snapshot: str, body: m.SnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_instance_snapshot(self, name: str, snapshot: str, body: m.SnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update a snapshot's expiry."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_instance_snapshot(self, name: str, snapshot: str, body: m.SnapshotPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+    async def post_instance_snapshot(self, name: str, snapshot: str, body: m.SnapshotPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Rename or migrate a snapshot."""
-        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_instance_snapshot(self, name: str, snapshot: str, body: m.SnapshotPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_instance_snapshot(self, name: str, snapshot: str, body: m.SnapshotPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Rename or migrate a snapshot."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_instance_snapshot(self, name: str, snapshot: str, body: m.SnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+    async def put_instance_snapshot(self, name: str, snapshot: str, body: m.SnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Update a snapshot's expiry."""
-        return cast("Started", await self._send("PUT", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("PUT", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_instance_snapshot(self, name: str, snapshot: str, body: m.SnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_instance_snapshot(self, name: str, snapshot: str, body: m.SnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update a snapshot's expiry."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/instances/{part(name)}/snapshots/{part(snapshot)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_instance_state(self, name: str, *, project: str | None = None) -> m.InstanceState:
         """Get an instance's state and usage."""
         return cast("m.InstanceState", await self._send("GET", f"/1.0/instances/{part(name)}/state", None, {"project": project}, {}))
 
-    async def put_instance_state(self, name: str, body: m.ChangeInstanceState | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+    async def put_instance_state(self, name: str, body: m.ChangeInstanceState | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
         """Start, stop, restart, pause or resume an instance."""
-        return cast("Started", await self._send("PUT", f"/1.0/instances/{part(name)}/state", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("PUT", f"/1.0/instances/{part(name)}/state", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_instance_state(self, name: str, body: m.ChangeInstanceState | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_instance_state(self, name: str, body: m.ChangeInstanceState | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Start, stop, restart, pause or resume an instance."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/instances/{part(name)}/state", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/instances/{part(name)}/state", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_instance_uefi_vars(self, name: str, *, project: str | None = None) -> m.UefiVariables:
         """Get a VM's UEFI variables."""
@@ -925,6 +925,10 @@ class Api(Routes):
         """Get the config keys and entitlements."""
         return cast("m.ConfigurationMetadata", await self._send("GET", "/1.0/metadata/configuration", None, {}, {}))
 
+    async def get_metadata_events(self) -> list[m.EventType]:
+        """List the actions of lifecycle events, with their fields."""
+        return cast("list[m.EventType]", await self._send("GET", "/1.0/metadata/events", None, {}, {}))
+
     async def get_metadata_resources(self) -> list[m.ResourceKind]:
         """List the resource kinds."""
         return cast("list[m.ResourceKind]", await self._send("GET", "/1.0/metadata/resources", None, {}, {}))
@@ -937,49 +941,49 @@ class Api(Routes):
         """List the network ACL resources."""
         return cast("list[m.NetworkAclResource]", await self._send("GET", "/1.0/network-acls", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_network_acls(self, body: m.NetworkAcl | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_network_acls(self, body: m.NetworkAcl | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> dict[str, Any]:
         """Create one network ACL."""
-        return cast("dict[str, Any]", await self._send("POST", "/1.0/network-acls", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/network-acls", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_network_acls(self, body: m.NetworkAcl | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_network_acls(self, body: m.NetworkAcl | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
         """Create one network ACL."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/network-acls", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/network-acls", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_network_acl(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def delete_network_acl(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Delete the network ACL."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/network-acls/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/network-acls/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_network_acl(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_network_acl(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete the network ACL."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/network-acls/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/network-acls/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_acl(self, name: str, *, with_access_entitlements: str | None = None, project: str | None = None) -> m.NetworkAclResource:
         """Get the network ACL."""
         return cast("m.NetworkAclResource", await self._send("GET", f"/1.0/network-acls/{part(name)}", None, {"with-access-entitlements": with_access_entitlements, "project": project}, {}))
 
-    async def patch_network_acl(self, name: str, body: m.NetworkAclPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def patch_network_acl(self, name: str, body: m.NetworkAclPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Change fields of the network ACL."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/network-acls/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/network-acls/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_network_acl(self, name: str, body: m.NetworkAclPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_network_acl(self, name: str, body: m.NetworkAclPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Change fields of the network ACL."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/network-acls/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/network-acls/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_network_acl(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_network_acl(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
         """Rename the network ACL."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/network-acls/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/network-acls/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_network_acl(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_network_acl(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Rename the network ACL."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/network-acls/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/network-acls/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_network_acl(self, name: str, body: m.NetworkAclPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def put_network_acl(self, name: str, body: m.NetworkAclPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Update the network ACL."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/network-acls/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/network-acls/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_network_acl(self, name: str, body: m.NetworkAclPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_network_acl(self, name: str, body: m.NetworkAclPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update the network ACL."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/network-acls/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/network-acls/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_acl_log(self, name: str, *, project: str | None = None) -> bytes:
         """Get the packets that matched logged rules, one JSON object per line."""
@@ -989,49 +993,49 @@ class Api(Routes):
         """List the network address set resources."""
         return cast("list[m.NetworkAddressSetResource]", await self._send("GET", "/1.0/network-address-sets", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_network_address_sets(self, body: m.NetworkAddressSet | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_network_address_sets(self, body: m.NetworkAddressSet | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> dict[str, Any]:
         """Create one network address set."""
-        return cast("dict[str, Any]", await self._send("POST", "/1.0/network-address-sets", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/network-address-sets", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_network_address_sets(self, body: m.NetworkAddressSet | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_network_address_sets(self, body: m.NetworkAddressSet | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
         """Create one network address set."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/network-address-sets", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/network-address-sets", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_network_address_set(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def delete_network_address_set(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Delete the network address set."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/network-address-sets/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/network-address-sets/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_network_address_set(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_network_address_set(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete the network address set."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/network-address-sets/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/network-address-sets/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_address_set(self, name: str, *, with_access_entitlements: str | None = None, project: str | None = None) -> m.NetworkAddressSetResource:
         """Get the network address set."""
         return cast("m.NetworkAddressSetResource", await self._send("GET", f"/1.0/network-address-sets/{part(name)}", None, {"with-access-entitlements": with_access_entitlements, "project": project}, {}))
 
-    async def patch_network_address_set(self, name: str, body: m.NetworkAddressSetPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def patch_network_address_set(self, name: str, body: m.NetworkAddressSetPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Change fields of the network address set."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/network-address-sets/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/network-address-sets/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_network_address_set(self, name: str, body: m.NetworkAddressSetPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_network_address_set(self, name: str, body: m.NetworkAddressSetPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Change fields of the network address set."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/network-address-sets/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/network-address-sets/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_network_address_set(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_network_address_set(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
         """Rename the network address set."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/network-address-sets/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/network-address-sets/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_network_address_set(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_network_address_set(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Rename the network address set."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/network-address-sets/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/network-address-sets/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_network_address_set(self, name: str, body: m.NetworkAddressSetPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def put_network_address_set(self, name: str, body: m.NetworkAddressSetPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Update the network address set."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/network-address-sets/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/network-address-sets/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_network_address_set(self, name: str, body: m.NetworkAddressSetPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_network_address_set(self, name: str, body: m.NetworkAddressSetPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update the network address set."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/network-address-sets/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/network-address-sets/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_allocations(self, *, all_projects: bool | None = None, project: str | None = None) -> list[m.NetworkAllocation]:
         """List the addresses in use."""
@@ -1045,129 +1049,129 @@ class Api(Routes):
         """List the network zone resources."""
         return cast("list[m.NetworkZoneResource]", await self._send("GET", "/1.0/network-zones", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_network_zones(self, body: m.NetworkZone | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_network_zones(self, body: m.NetworkZone | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> dict[str, Any]:
         """Create one network zone."""
-        return cast("dict[str, Any]", await self._send("POST", "/1.0/network-zones", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/network-zones", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_network_zones(self, body: m.NetworkZone | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_network_zones(self, body: m.NetworkZone | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
         """Create one network zone."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/network-zones", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/network-zones", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_network_zone(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def delete_network_zone(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Delete the network zone."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/network-zones/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/network-zones/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_network_zone(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_network_zone(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete the network zone."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/network-zones/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/network-zones/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_zone(self, name: str, *, with_access_entitlements: str | None = None, project: str | None = None) -> m.NetworkZoneResource:
         """Get the network zone."""
         return cast("m.NetworkZoneResource", await self._send("GET", f"/1.0/network-zones/{part(name)}", None, {"with-access-entitlements": with_access_entitlements, "project": project}, {}))
 
-    async def patch_network_zone(self, name: str, body: m.NetworkZonePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def patch_network_zone(self, name: str, body: m.NetworkZonePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Change fields of the network zone."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/network-zones/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/network-zones/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_network_zone(self, name: str, body: m.NetworkZonePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_network_zone(self, name: str, body: m.NetworkZonePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Change fields of the network zone."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/network-zones/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/network-zones/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_network_zone(self, name: str, body: m.NetworkZonePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def put_network_zone(self, name: str, body: m.NetworkZonePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Update the network zone."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/network-zones/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/network-zones/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_network_zone(self, name: str, body: m.NetworkZonePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_network_zone(self, name: str, body: m.NetworkZonePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update the network zone."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/network-zones/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/network-zones/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_zone_records(self, name: str, *, all_projects: bool | None = None, with_access_entitlements: str | None = None, filter: str | None = None, project: str | None = None, recursion: int | None = 1) -> list[m.NetworkZoneRecordResource]:
         """List the network zone record resources."""
         return cast("list[m.NetworkZoneRecordResource]", await self._send("GET", f"/1.0/network-zones/{part(name)}/records", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_network_zone_records(self, name: str, body: m.NetworkZoneRecord | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_network_zone_records(self, name: str, body: m.NetworkZoneRecord | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
         """Create one network zone record."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/network-zones/{part(name)}/records", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/network-zones/{part(name)}/records", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_network_zone_records(self, name: str, body: m.NetworkZoneRecord | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_network_zone_records(self, name: str, body: m.NetworkZoneRecord | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Create one network zone record."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/network-zones/{part(name)}/records", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/network-zones/{part(name)}/records", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_network_zone_record(self, name: str, record: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def delete_network_zone_record(self, name: str, record: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Delete the network zone record."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/network-zones/{part(name)}/records/{part(record)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/network-zones/{part(name)}/records/{part(record)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_network_zone_record(self, name: str, record: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_network_zone_record(self, name: str, record: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete the network zone record."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/network-zones/{part(name)}/records/{part(record)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/network-zones/{part(name)}/records/{part(record)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_zone_record(self, name: str, record: str, *, with_access_entitlements: str | None = None, project: str | None = None) -> m.NetworkZoneRecordResource:
         """Get the network zone record."""
         return cast("m.NetworkZoneRecordResource", await self._send("GET", f"/1.0/network-zones/{part(name)}/records/{part(record)}", None, {"with-access-entitlements": with_access_entitlements, "project": project}, {}))
 
-    async def patch_network_zone_record(self, name: str, record: str, body: m.NetworkZoneRecordPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def patch_network_zone_record(self, name: str, record: str, body: m.NetworkZoneRecordPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Change fields of the network zone record."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/network-zones/{part(name)}/records/{part(record)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/network-zones/{part(name)}/records/{part(record)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_network_zone_record(self, name: str, record: str, body: m.NetworkZoneRecordPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_network_zone_record(self, name: str, record: str, body: m.NetworkZoneRecordPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Change fields of the network zone record."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/network-zones/{part(name)}/records/{part(record)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/network-zones/{part(name)}/records/{part(record)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_network_zone_record(self, name: str, record: str, body: m.NetworkZoneRecordPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def put_network_zone_record(self, name: str, record: str, body: m.NetworkZoneRecordPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Update the network zone record."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/network-zones/{part(name)}/records/{part(record)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/network-zones/{part(name)}/records/{part(record)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_network_zone_record(self, name: str, record: str, body: m.NetworkZoneRecordPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_network_zone_record(self, name: str, record: str, body: m.NetworkZoneRecordPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update the network zone record."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/network-zones/{part(name)}/records/{part(record)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/network-zones/{part(name)}/records/{part(record)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_networks(self, *, all_projects: bool | None = None, with_access_entitlements: str | None = None, filter: str | None = None, project: str | None = None, recursion: int | None = 1) -> list[m.NetworkResource]:
         """List the network resources."""
         return cast("list[m.NetworkResource]", await self._send("GET", "/1.0/networks", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_networks(self, body: m.NetworksPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None, target: str | None = None) -> m.Empty | dict[str, Any]:
+    async def post_networks(self, body: m.NetworksPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None, target: str | None = None) -> m.Empty | dict[str, Any]:
         """Create one network."""
-        return cast("m.Empty | dict[str, Any]", await self._send("POST", "/1.0/networks", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.Empty | dict[str, Any]", await self._send("POST", "/1.0/networks", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_networks(self, body: m.NetworksPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_post_networks(self, body: m.NetworksPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Create one network."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/networks", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/networks", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_network(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def delete_network(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Delete the network."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/networks/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/networks/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_network(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_network(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete the network."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/networks/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/networks/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network(self, name: str, *, with_access_entitlements: str | None = None, project: str | None = None, target: str | None = None) -> m.NetworkResource:
         """Get the network."""
         return cast("m.NetworkResource", await self._send("GET", f"/1.0/networks/{part(name)}", None, {"with-access-entitlements": with_access_entitlements, "project": project, "target": target}, {}))
 
-    async def patch_network(self, name: str, body: m.NetworkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.Empty:
+    async def patch_network(self, name: str, body: m.NetworkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.Empty:
         """Change fields of the network."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/networks/{part(name)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/networks/{part(name)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_network(self, name: str, body: m.NetworkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_patch_network(self, name: str, body: m.NetworkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Change fields of the network."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/networks/{part(name)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/networks/{part(name)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_network(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_network(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
         """Rename the network."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/networks/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/networks/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_network(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_network(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Rename the network."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/networks/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/networks/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_network(self, name: str, body: m.NetworkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.Empty:
+    async def put_network(self, name: str, body: m.NetworkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.Empty:
         """Update the network."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/networks/{part(name)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/networks/{part(name)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_network(self, name: str, body: m.NetworkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_put_network(self, name: str, body: m.NetworkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Update the network."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/networks/{part(name)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/networks/{part(name)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_acl_decision(self, name: str, *, destination: str | None = None, destination_port: int | None = None, icmp_code: int | None = None, icmp_type: int | None = None, protocol: str | None = None, source: str | None = None, project: str | None = None, source_port: int | None = None) -> m.NetworkAclDecision:
         """Explain which ACL rule decides a packet."""
@@ -1177,41 +1181,41 @@ class Api(Routes):
         """List the network forward resources."""
         return cast("list[m.NetworkForwardResource]", await self._send("GET", f"/1.0/networks/{part(name)}/forwards", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_network_forwards(self, name: str, body: m.NetworkForward | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_network_forwards(self, name: str, body: m.NetworkForward | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
         """Create one network forward."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/networks/{part(name)}/forwards", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/networks/{part(name)}/forwards", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_network_forwards(self, name: str, body: m.NetworkForward | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_network_forwards(self, name: str, body: m.NetworkForward | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Create one network forward."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/networks/{part(name)}/forwards", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/networks/{part(name)}/forwards", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_network_forward(self, name: str, address: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def delete_network_forward(self, name: str, address: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Delete the network forward."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/networks/{part(name)}/forwards/{part(address)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/networks/{part(name)}/forwards/{part(address)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_network_forward(self, name: str, address: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_network_forward(self, name: str, address: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete the network forward."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/networks/{part(name)}/forwards/{part(address)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/networks/{part(name)}/forwards/{part(address)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_forward(self, name: str, address: str, *, with_access_entitlements: str | None = None, project: str | None = None) -> m.NetworkForwardResource:
         """Get the network forward."""
         return cast("m.NetworkForwardResource", await self._send("GET", f"/1.0/networks/{part(name)}/forwards/{part(address)}", None, {"with-access-entitlements": with_access_entitlements, "project": project}, {}))
 
-    async def patch_network_forward(self, name: str, address: str, body: m.NetworkForwardPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def patch_network_forward(self, name: str, address: str, body: m.NetworkForwardPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Change fields of the network forward."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/networks/{part(name)}/forwards/{part(address)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/networks/{part(name)}/forwards/{part(address)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_network_forward(self, name: str, address: str, body: m.NetworkForwardPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_network_forward(self, name: str, address: str, body: m.NetworkForwardPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Change fields of the network forward."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/networks/{part(name)}/forwards/{part(address)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/networks/{part(name)}/forwards/{part(address)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_network_forward(self, name: str, address: str, body: m.NetworkForwardPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def put_network_forward(self, name: str, address: str, body: m.NetworkForwardPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Update the network forward."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/networks/{part(name)}/forwards/{part(address)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/networks/{part(name)}/forwards/{part(address)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_network_forward(self, name: str, address: str, body: m.NetworkForwardPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_network_forward(self, name: str, address: str, body: m.NetworkForwardPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update the network forward."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/networks/{part(name)}/forwards/{part(address)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/networks/{part(name)}/forwards/{part(address)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_leases(self, name: str, *, project: str | None = None) -> list[m.NetworkLease]:
         """List a network's DHCP leases."""
@@ -1221,41 +1225,41 @@ class Api(Routes):
         """List the network load balancer resources."""
         return cast("list[m.NetworkLoadBalancerResource]", await self._send("GET", f"/1.0/networks/{part(name)}/load-balancers", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_network_load_balancers(self, name: str, body: m.NetworkLoadBalancer | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_network_load_balancers(self, name: str, body: m.NetworkLoadBalancer | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
         """Create one network load balancer."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/networks/{part(name)}/load-balancers", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/networks/{part(name)}/load-balancers", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_network_load_balancers(self, name: str, body: m.NetworkLoadBalancer | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_network_load_balancers(self, name: str, body: m.NetworkLoadBalancer | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Create one network load balancer."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/networks/{part(name)}/load-balancers", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/networks/{part(name)}/load-balancers", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_network_load_balancer(self, name: str, address: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def delete_network_load_balancer(self, name: str, address: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Delete the network load balancer."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/networks/{part(name)}/load-balancers/{part(address)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/networks/{part(name)}/load-balancers/{part(address)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_network_load_balancer(self, name: str, address: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_network_load_balancer(self, name: str, address: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete the network load balancer."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/networks/{part(name)}/load-balancers/{part(address)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/networks/{part(name)}/load-balancers/{part(address)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_load_balancer(self, name: str, address: str, *, with_access_entitlements: str | None = None, project: str | None = None) -> m.NetworkLoadBalancerResource:
         """Get the network load balancer."""
         return cast("m.NetworkLoadBalancerResource", await self._send("GET", f"/1.0/networks/{part(name)}/load-balancers/{part(address)}", None, {"with-access-entitlements": with_access_entitlements, "project": project}, {}))
 
-    async def patch_network_load_balancer(self, name: str, address: str, body: m.NetworkLoadBalancerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def patch_network_load_balancer(self, name: str, address: str, body: m.NetworkLoadBalancerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Change fields of the network load balancer."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/networks/{part(name)}/load-balancers/{part(address)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/networks/{part(name)}/load-balancers/{part(address)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_network_load_balancer(self, name: str, address: str, body: m.NetworkLoadBalancerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_network_load_balancer(self, name: str, address: str, body: m.NetworkLoadBalancerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Change fields of the network load balancer."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/networks/{part(name)}/load-balancers/{part(address)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/networks/{part(name)}/load-balancers/{part(address)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_network_load_balancer(self, name: str, address: str, body: m.NetworkLoadBalancerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def put_network_load_balancer(self, name: str, address: str, body: m.NetworkLoadBalancerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Update the network load balancer."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/networks/{part(name)}/load-balancers/{part(address)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/networks/{part(name)}/load-balancers/{part(address)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_network_load_balancer(self, name: str, address: str, body: m.NetworkLoadBalancerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_network_load_balancer(self, name: str, address: str, body: m.NetworkLoadBalancerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update the network load balancer."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/networks/{part(name)}/load-balancers/{part(address)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/networks/{part(name)}/load-balancers/{part(address)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_load_balancer_state(self, name: str, address: str, *, project: str | None = None) -> m.NetworkLoadBalancerState:
         """Get the health of a load balancer's backends."""
@@ -1265,41 +1269,41 @@ class Api(Routes):
         """List the network peer resources."""
         return cast("list[m.NetworkPeerResource]", await self._send("GET", f"/1.0/networks/{part(name)}/peers", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_network_peers(self, name: str, body: m.NetworkPeer | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_network_peers(self, name: str, body: m.NetworkPeer | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
         """Create one network peer."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/networks/{part(name)}/peers", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/networks/{part(name)}/peers", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_network_peers(self, name: str, body: m.NetworkPeer | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_network_peers(self, name: str, body: m.NetworkPeer | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Create one network peer."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/networks/{part(name)}/peers", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/networks/{part(name)}/peers", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_network_peer(self, name: str, peer: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def delete_network_peer(self, name: str, peer: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Delete the network peer."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/networks/{part(name)}/peers/{part(peer)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/networks/{part(name)}/peers/{part(peer)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_network_peer(self, name: str, peer: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_network_peer(self, name: str, peer: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete the network peer."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/networks/{part(name)}/peers/{part(peer)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/networks/{part(name)}/peers/{part(peer)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_peer(self, name: str, peer: str, *, with_access_entitlements: str | None = None, project: str | None = None) -> m.NetworkPeerResource:
         """Get the network peer."""
         return cast("m.NetworkPeerResource", await self._send("GET", f"/1.0/networks/{part(name)}/peers/{part(peer)}", None, {"with-access-entitlements": with_access_entitlements, "project": project}, {}))
 
-    async def patch_network_peer(self, name: str, peer: str, body: m.NetworkPeerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def patch_network_peer(self, name: str, peer: str, body: m.NetworkPeerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Change fields of the network peer."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/networks/{part(name)}/peers/{part(peer)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/networks/{part(name)}/peers/{part(peer)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_network_peer(self, name: str, peer: str, body: m.NetworkPeerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_network_peer(self, name: str, peer: str, body: m.NetworkPeerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Change fields of the network peer."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/networks/{part(name)}/peers/{part(peer)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/networks/{part(name)}/peers/{part(peer)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_network_peer(self, name: str, peer: str, body: m.NetworkPeerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def put_network_peer(self, name: str, peer: str, body: m.NetworkPeerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Update the network peer."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/networks/{part(name)}/peers/{part(peer)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/networks/{part(name)}/peers/{part(peer)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_network_peer(self, name: str, peer: str, body: m.NetworkPeerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_network_peer(self, name: str, peer: str, body: m.NetworkPeerPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update the network peer."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/networks/{part(name)}/peers/{part(peer)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/networks/{part(name)}/peers/{part(peer)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_network_state(self, name: str, *, project: str | None = None, target: str | None = None) -> m.NetworkState:
         """Get a network's state."""
@@ -1317,9 +1321,9 @@ class Api(Routes):
         """Get an operation."""
         return cast("m.Operation", await self._send("GET", f"/1.0/operations/{part(id)}", None, {"project": project, "recursion": recursion}, {}))
 
-    async def post_operation_attach(self, id: str, *, project: str | None = None) -> Started:
+    async def post_operation_attach(self, id: str, body: dict[str, Any] | None = None, *, project: str | None = None) -> dict[str, Any]:
         """Attach to a running command."""
-        return cast("Started", await self._send("POST", f"/1.0/operations/{part(id)}/attach", None, {"project": project}, {}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/operations/{part(id)}/attach", body, {"project": project}, {}))
 
     async def get_operation_wait(self, id: str, *, project: str | None = None, secret: str | None = None, timeout: int | None = None) -> m.Operation:
         """Wait for an operation to finish."""
@@ -1337,145 +1341,145 @@ class Api(Routes):
         """List the placement group resources."""
         return cast("list[m.PlacementGroupResource]", await self._send("GET", "/1.0/placement-groups", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_placement_groups(self, body: m.PlacementGroup | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_placement_groups(self, body: m.PlacementGroup | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> dict[str, Any]:
         """Create one placement group."""
-        return cast("dict[str, Any]", await self._send("POST", "/1.0/placement-groups", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/placement-groups", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_placement_groups(self, body: m.PlacementGroup | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_placement_groups(self, body: m.PlacementGroup | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
         """Create one placement group."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/placement-groups", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/placement-groups", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_placement_group(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def delete_placement_group(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Delete the placement group."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/placement-groups/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/placement-groups/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_placement_group(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_placement_group(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete the placement group."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/placement-groups/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/placement-groups/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_placement_group(self, name: str, *, with_access_entitlements: str | None = None, project: str | None = None) -> m.PlacementGroupResource:
         """Get the placement group."""
         return cast("m.PlacementGroupResource", await self._send("GET", f"/1.0/placement-groups/{part(name)}", None, {"with-access-entitlements": with_access_entitlements, "project": project}, {}))
 
-    async def patch_placement_group(self, name: str, body: m.PlacementGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def patch_placement_group(self, name: str, body: m.PlacementGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Change fields of the placement group."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/placement-groups/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/placement-groups/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_placement_group(self, name: str, body: m.PlacementGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_placement_group(self, name: str, body: m.PlacementGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Change fields of the placement group."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/placement-groups/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/placement-groups/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_placement_group(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_placement_group(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
         """Rename the placement group."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/placement-groups/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/placement-groups/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_placement_group(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_placement_group(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Rename the placement group."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/placement-groups/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/placement-groups/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_placement_group(self, name: str, body: m.PlacementGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def put_placement_group(self, name: str, body: m.PlacementGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Update the placement group."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/placement-groups/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/placement-groups/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_placement_group(self, name: str, body: m.PlacementGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_placement_group(self, name: str, body: m.PlacementGroupPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update the placement group."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/placement-groups/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/placement-groups/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_profiles(self, *, all_projects: bool | None = None, with_access_entitlements: str | None = None, filter: str | None = None, project: str | None = None, recursion: int | None = 1) -> list[m.ProfileResource]:
         """List the profile resources."""
         return cast("list[m.ProfileResource]", await self._send("GET", "/1.0/profiles", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_profiles(self, body: m.ProfilesPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_profiles(self, body: m.ProfilesPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> dict[str, Any]:
         """Create one profile."""
-        return cast("dict[str, Any]", await self._send("POST", "/1.0/profiles", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/profiles", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_profiles(self, body: m.ProfilesPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_profiles(self, body: m.ProfilesPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None) -> m.OperationPlan:
         """Create one profile."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/profiles", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/profiles", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_profile(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def delete_profile(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Delete the profile."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/profiles/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/profiles/{part(name)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_profile(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_profile(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete the profile."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/profiles/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/profiles/{part(name)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_profile(self, name: str, *, with_access_entitlements: str | None = None, project: str | None = None) -> m.ProfileResource:
         """Get the profile."""
         return cast("m.ProfileResource", await self._send("GET", f"/1.0/profiles/{part(name)}", None, {"with-access-entitlements": with_access_entitlements, "project": project}, {}))
 
-    async def patch_profile(self, name: str, body: m.ProfilePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def patch_profile(self, name: str, body: m.ProfilePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Change fields of the profile."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/profiles/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/profiles/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_profile(self, name: str, body: m.ProfilePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_profile(self, name: str, body: m.ProfilePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Change fields of the profile."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/profiles/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/profiles/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_profile(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_profile(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
         """Rename the profile."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/profiles/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/profiles/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_profile(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_profile(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Rename the profile."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/profiles/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/profiles/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_profile(self, name: str, body: m.ProfilePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def put_profile(self, name: str, body: m.ProfilePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Update the profile."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/profiles/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/profiles/{part(name)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_profile(self, name: str, body: m.ProfilePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_profile(self, name: str, body: m.ProfilePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update the profile."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/profiles/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/profiles/{part(name)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_projects(self, *, with_access_entitlements: str | None = None, filter: str | None = None, recursion: int | None = 1) -> list[m.ProjectResource]:
         """List the project resources."""
         return cast("list[m.ProjectResource]", await self._send("GET", "/1.0/projects", None, {"with-access-entitlements": with_access_entitlements, "filter": filter, "recursion": recursion}, {}))
 
-    async def post_projects(self, body: m.ProjectsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
+    async def post_projects(self, body: m.ProjectsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
         """Create one project."""
-        return cast("dict[str, Any]", await self._send("POST", "/1.0/projects", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/projects", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_projects(self, body: m.ProjectsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
+    async def plan_post_projects(self, body: m.ProjectsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
         """Create one project."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/projects", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/projects", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_project(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None) -> m.Empty:
+    async def delete_project(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None) -> m.Empty:
         """Delete the project."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/projects/{part(name)}", None, {"force": force}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/projects/{part(name)}", None, {"force": force}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_project(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None) -> m.OperationPlan:
+    async def plan_delete_project(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None) -> m.OperationPlan:
         """Delete the project."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/projects/{part(name)}", None, {"plan": True, "force": force}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/projects/{part(name)}", None, {"plan": True, "force": force}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_project(self, name: str, *, with_access_entitlements: str | None = None) -> m.ProjectResource:
         """Get the project."""
         return cast("m.ProjectResource", await self._send("GET", f"/1.0/projects/{part(name)}", None, {"with-access-entitlements": with_access_entitlements}, {}))
 
-    async def patch_project(self, name: str, body: m.ProjectPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def patch_project(self, name: str, body: m.ProjectPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Change fields of the project."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/projects/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/projects/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_project(self, name: str, body: m.ProjectPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_patch_project(self, name: str, body: m.ProjectPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Change fields of the project."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/projects/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/projects/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_project(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> Started:
+    async def post_project(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> Started:
         """Rename the project."""
-        return cast("Started", await self._send("POST", f"/1.0/projects/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/projects/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_project(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_post_project(self, name: str, body: m.Rename | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Rename the project."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/projects/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/projects/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_project(self, name: str, body: m.ProjectPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def put_project(self, name: str, body: m.ProjectPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Update the project."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/projects/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/projects/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_project(self, name: str, body: m.ProjectPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_put_project(self, name: str, body: m.ProjectPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Update the project."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/projects/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/projects/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_project_state(self, name: str) -> m.ProjectState:
         """Get a project's usage and limits."""
@@ -1489,49 +1493,49 @@ class Api(Routes):
         """List the replication job resources."""
         return cast("list[m.ReplicationJobResource]", await self._send("GET", "/1.0/replication-jobs", None, {"with-access-entitlements": with_access_entitlements, "filter": filter, "recursion": recursion}, {}))
 
-    async def post_replication_jobs(self, body: m.JobsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
+    async def post_replication_jobs(self, body: m.JobsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
         """Create one replication job."""
-        return cast("dict[str, Any]", await self._send("POST", "/1.0/replication-jobs", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/replication-jobs", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_replication_jobs(self, body: m.JobsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
+    async def plan_post_replication_jobs(self, body: m.JobsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
         """Create one replication job."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/replication-jobs", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/replication-jobs", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_replication_job(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def delete_replication_job(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Delete the replication job."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/replication-jobs/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/replication-jobs/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_replication_job(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_delete_replication_job(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Delete the replication job."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/replication-jobs/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/replication-jobs/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_replication_job(self, name: str, *, with_access_entitlements: str | None = None) -> m.ReplicationJobResource:
         """Get the replication job."""
         return cast("m.ReplicationJobResource", await self._send("GET", f"/1.0/replication-jobs/{part(name)}", None, {"with-access-entitlements": with_access_entitlements}, {}))
 
-    async def patch_replication_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def patch_replication_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Change fields of the replication job."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/replication-jobs/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/replication-jobs/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_replication_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_patch_replication_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Change fields of the replication job."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/replication-jobs/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/replication-jobs/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_replication_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def put_replication_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Update the replication job."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/replication-jobs/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/replication-jobs/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_replication_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_put_replication_job(self, name: str, body: m.JobPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Update the replication job."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/replication-jobs/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/replication-jobs/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_replication_job_state(self, name: str) -> list[m.JobState]:
         """Get a replication job's state."""
         return cast("list[m.JobState]", await self._send("GET", f"/1.0/replication-jobs/{part(name)}/state", None, {}, {}))
 
-    async def post_replication_job_state(self, name: str, body: m.JobStatePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None) -> Started:
+    async def post_replication_job_state(self, name: str, body: m.JobStatePost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None) -> Started:
         """Start an action of a replication job."""
-        return cast("Started", await self._send("POST", f"/1.0/replication-jobs/{part(name)}/state", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/replication-jobs/{part(name)}/state", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_resources(self, *, project: str | None = None, target: str | None = None) -> m.HostResources:
         """Get the host's hardware."""
@@ -1541,177 +1545,185 @@ class Api(Routes):
         """List the sink resources."""
         return cast("list[m.SinkResource]", await self._send("GET", "/1.0/sinks", None, {"with-access-entitlements": with_access_entitlements, "filter": filter, "recursion": recursion}, {}))
 
-    async def post_sinks(self, body: m.SinksPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
+    async def post_sinks(self, body: m.SinksPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> dict[str, Any]:
         """Create one sink."""
-        return cast("dict[str, Any]", await self._send("POST", "/1.0/sinks", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("dict[str, Any]", await self._send("POST", "/1.0/sinks", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_sinks(self, body: m.SinksPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
+    async def plan_post_sinks(self, body: m.SinksPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
         """Create one sink."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/sinks", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/sinks", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_sink(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def delete_sink(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Delete the sink."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/sinks/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/sinks/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_sink(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_delete_sink(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Delete the sink."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/sinks/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/sinks/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_sink(self, name: str, *, with_access_entitlements: str | None = None) -> m.SinkResource:
         """Get the sink."""
         return cast("m.SinkResource", await self._send("GET", f"/1.0/sinks/{part(name)}", None, {"with-access-entitlements": with_access_entitlements}, {}))
 
-    async def patch_sink(self, name: str, body: m.SinkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def patch_sink(self, name: str, body: m.SinkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Change fields of the sink."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/sinks/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/sinks/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_sink(self, name: str, body: m.SinkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_patch_sink(self, name: str, body: m.SinkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Change fields of the sink."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/sinks/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/sinks/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_sink(self, name: str, body: m.SinkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def put_sink(self, name: str, body: m.SinkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Update the sink."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/sinks/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/sinks/{part(name)}", body, {}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_sink(self, name: str, body: m.SinkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_put_sink(self, name: str, body: m.SinkPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Update the sink."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/sinks/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/sinks/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_sink_dead_letters(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def delete_sink_dead_letters(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Delete a sink's dead letters."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/sinks/{part(name)}/dead-letters", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/sinks/{part(name)}/dead-letters", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_sink_dead_letters(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_delete_sink_dead_letters(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Delete a sink's dead letters."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/sinks/{part(name)}/dead-letters", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/sinks/{part(name)}/dead-letters", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_sink_dead_letters(self, name: str) -> list[m.DeadLetter]:
         """List the events that a sink could not deliver."""
         return cast("list[m.DeadLetter]", await self._send("GET", f"/1.0/sinks/{part(name)}/dead-letters", None, {}, {}))
 
+    async def post_sink_dead_letters(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None) -> Started:
+        """Send a sink's dead letters again."""
+        return cast("Started", await self._send("POST", f"/1.0/sinks/{part(name)}/dead-letters", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
+
     async def get_sink_state(self, name: str) -> m.SinkState:
         """Get a sink's delivery state."""
         return cast("m.SinkState", await self._send("GET", f"/1.0/sinks/{part(name)}/state", None, {}, {}))
+
+    async def post_sink_test(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None) -> Started:
+        """Send a test message through a sink."""
+        return cast("Started", await self._send("POST", f"/1.0/sinks/{part(name)}/test", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pools(self, *, with_access_entitlements: str | None = None, project: str | None = None, recursion: int | None = 1) -> list[m.Pool]:
         """List the storage pools."""
         return cast("list[m.Pool]", await self._send("GET", "/1.0/storage-pools", None, {"with-access-entitlements": with_access_entitlements, "project": project, "recursion": recursion}, {}))
 
-    async def post_storage_pools(self, body: m.PoolsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, target: str | None = None) -> m.Empty | dict[str, Any]:
+    async def post_storage_pools(self, body: m.PoolsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, target: str | None = None) -> m.Empty | dict[str, Any]:
         """Create a storage pool."""
-        return cast("m.Empty | dict[str, Any]", await self._send("POST", "/1.0/storage-pools", body, {"target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.Empty | dict[str, Any]", await self._send("POST", "/1.0/storage-pools", body, {"target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_storage_pools(self, body: m.PoolsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_post_storage_pools(self, body: m.PoolsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Create a storage pool."""
-        return cast("m.OperationPlan", await self._send("POST", "/1.0/storage-pools", body, {"plan": True, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", "/1.0/storage-pools", body, {"plan": True, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_storage_pool(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
+    async def delete_storage_pool(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.Empty:
         """Delete a storage pool."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_storage_pool(self, name: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
+    async def plan_delete_storage_pool(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None) -> m.OperationPlan:
         """Delete a storage pool."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool(self, name: str, *, with_access_entitlements: str | None = None, project: str | None = None, target: str | None = None) -> m.Pool:
         """Get a storage pool."""
         return cast("m.Pool", await self._send("GET", f"/1.0/storage-pools/{part(name)}", None, {"with-access-entitlements": with_access_entitlements, "project": project, "target": target}, {}))
 
-    async def patch_storage_pool(self, name: str, body: m.PoolPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> m.Empty:
+    async def patch_storage_pool(self, name: str, body: m.PoolPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> m.Empty:
         """Change fields of a storage pool."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}", body, {"target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}", body, {"target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_storage_pool(self, name: str, body: m.PoolPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_patch_storage_pool(self, name: str, body: m.PoolPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> m.OperationPlan:
         """Change fields of a storage pool."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}", body, {"plan": True, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}", body, {"plan": True, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_storage_pool(self, name: str, body: m.PoolPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> m.Empty:
+    async def put_storage_pool(self, name: str, body: m.PoolPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> m.Empty:
         """Update a storage pool."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/storage-pools/{part(name)}", body, {"target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/storage-pools/{part(name)}", body, {"target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_storage_pool(self, name: str, body: m.PoolPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_put_storage_pool(self, name: str, body: m.PoolPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> m.OperationPlan:
         """Update a storage pool."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/storage-pools/{part(name)}", body, {"plan": True, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/storage-pools/{part(name)}", body, {"plan": True, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool_buckets(self, name: str, *, all_projects: bool | None = None, with_access_entitlements: str | None = None, filter: str | None = None, project: str | None = None, recursion: int | None = 1) -> list[m.StorageBucketResource]:
         """List the storage bucket resources."""
         return cast("list[m.StorageBucketResource]", await self._send("GET", f"/1.0/storage-pools/{part(name)}/buckets", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_storage_pool_buckets(self, name: str, body: m.StorageBucketsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_storage_pool_buckets(self, name: str, body: m.StorageBucketsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
         """Create one storage bucket."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/storage-pools/{part(name)}/buckets", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/storage-pools/{part(name)}/buckets", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_storage_pool_buckets(self, name: str, body: m.StorageBucketsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_storage_pool_buckets(self, name: str, body: m.StorageBucketsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Create one storage bucket."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/buckets", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/buckets", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_storage_pool_bucket(self, name: str, bucket: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def delete_storage_pool_bucket(self, name: str, bucket: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Delete the storage bucket."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_storage_pool_bucket(self, name: str, bucket: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_storage_pool_bucket(self, name: str, bucket: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete the storage bucket."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool_bucket(self, name: str, bucket: str, *, with_access_entitlements: str | None = None, project: str | None = None) -> m.StorageBucketResource:
         """Get the storage bucket."""
         return cast("m.StorageBucketResource", await self._send("GET", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}", None, {"with-access-entitlements": with_access_entitlements, "project": project}, {}))
 
-    async def patch_storage_pool_bucket(self, name: str, bucket: str, body: m.StorageBucketPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def patch_storage_pool_bucket(self, name: str, bucket: str, body: m.StorageBucketPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Change fields of the storage bucket."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_storage_pool_bucket(self, name: str, bucket: str, body: m.StorageBucketPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_storage_pool_bucket(self, name: str, bucket: str, body: m.StorageBucketPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Change fields of the storage bucket."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_storage_pool_bucket(self, name: str, bucket: str, body: m.StorageBucketPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def put_storage_pool_bucket(self, name: str, bucket: str, body: m.StorageBucketPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Update the storage bucket."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_storage_pool_bucket(self, name: str, bucket: str, body: m.StorageBucketPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_storage_pool_bucket(self, name: str, bucket: str, body: m.StorageBucketPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update the storage bucket."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool_bucket_keys(self, name: str, bucket: str, *, all_projects: bool | None = None, with_access_entitlements: str | None = None, filter: str | None = None, project: str | None = None, recursion: int | None = 1) -> list[m.StorageBucketKeyResource]:
         """List the storage bucket key resources."""
         return cast("list[m.StorageBucketKeyResource]", await self._send("GET", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_storage_pool_bucket_keys(self, name: str, bucket: str, body: m.StorageBucketKey | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
+    async def post_storage_pool_bucket_keys(self, name: str, bucket: str, body: m.StorageBucketKey | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> dict[str, Any]:
         """Create one storage bucket key."""
-        return cast("dict[str, Any]", await self._send("POST", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys", body, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("dict[str, Any]", await self._send("POST", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_storage_pool_bucket_keys(self, name: str, bucket: str, body: m.StorageBucketKey | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_post_storage_pool_bucket_keys(self, name: str, bucket: str, body: m.StorageBucketKey | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Create one storage bucket key."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_storage_pool_bucket_key(self, name: str, bucket: str, key: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def delete_storage_pool_bucket_key(self, name: str, bucket: str, key: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Delete the storage bucket key."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys/{part(key)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys/{part(key)}", None, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_storage_pool_bucket_key(self, name: str, bucket: str, key: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_delete_storage_pool_bucket_key(self, name: str, bucket: str, key: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Delete the storage bucket key."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys/{part(key)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys/{part(key)}", None, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool_bucket_key(self, name: str, bucket: str, key: str, *, with_access_entitlements: str | None = None, project: str | None = None) -> m.StorageBucketKeyResource:
         """Get the storage bucket key."""
         return cast("m.StorageBucketKeyResource", await self._send("GET", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys/{part(key)}", None, {"with-access-entitlements": with_access_entitlements, "project": project}, {}))
 
-    async def patch_storage_pool_bucket_key(self, name: str, bucket: str, key: str, body: m.StorageBucketKeyPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def patch_storage_pool_bucket_key(self, name: str, bucket: str, key: str, body: m.StorageBucketKeyPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Change fields of the storage bucket key."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys/{part(key)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys/{part(key)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_storage_pool_bucket_key(self, name: str, bucket: str, key: str, body: m.StorageBucketKeyPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_patch_storage_pool_bucket_key(self, name: str, bucket: str, key: str, body: m.StorageBucketKeyPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Change fields of the storage bucket key."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys/{part(key)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys/{part(key)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_storage_pool_bucket_key(self, name: str, bucket: str, key: str, body: m.StorageBucketKeyPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
+    async def put_storage_pool_bucket_key(self, name: str, bucket: str, key: str, body: m.StorageBucketKeyPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Update the storage bucket key."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys/{part(key)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys/{part(key)}", body, {"project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_storage_pool_bucket_key(self, name: str, bucket: str, key: str, body: m.StorageBucketKeyPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+    async def plan_put_storage_pool_bucket_key(self, name: str, bucket: str, key: str, body: m.StorageBucketKeyPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
         """Update the storage bucket key."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys/{part(key)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/buckets/{part(bucket)}/keys/{part(key)}", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool_resources(self, name: str, *, project: str | None = None, target: str | None = None) -> m.PoolResources:
         """Get a storage pool's space and inodes."""
@@ -1721,93 +1733,93 @@ class Api(Routes):
         """List a pool's volumes."""
         return cast("list[m.Volume]", await self._send("GET", f"/1.0/storage-pools/{part(name)}/volumes", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_storage_pool_volumes(self, name: str, body: m.VolumesPost | bytes | None = None, *, idempotency_key: str | None = None, name_: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started | m.Empty:
+    async def post_storage_pool_volumes(self, name: str, body: m.VolumesPost | bytes | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, name_: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started | m.Empty:
         """Create, copy or import a volume."""
-        return cast("Started | m.Empty", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-LXD-name": name_, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started | m.Empty", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-LXD-name": name_, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_storage_pool_volumes(self, name: str, body: m.VolumesPost | bytes | None = None, *, idempotency_key: str | None = None, name_: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_post_storage_pool_volumes(self, name: str, body: m.VolumesPost | bytes | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, name_: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Create, copy or import a volume."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-LXD-name": name_, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-LXD-name": name_, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool_volumes_by_type(self, name: str, type: str, *, all_projects: bool | None = None, with_access_entitlements: str | None = None, filter: str | None = None, project: str | None = None, recursion: int | None = 1) -> list[m.Volume]:
         """List a pool's volumes of one type."""
         return cast("list[m.Volume]", await self._send("GET", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "project": project, "recursion": recursion}, {}))
 
-    async def post_storage_pool_volumes_by_type(self, name: str, type: str, body: m.VolumesPost | bytes | None = None, *, idempotency_key: str | None = None, name_: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started | m.Empty:
+    async def post_storage_pool_volumes_by_type(self, name: str, type: str, body: m.VolumesPost | bytes | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, name_: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started | m.Empty:
         """Create, copy or import a volume."""
-        return cast("Started | m.Empty", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-LXD-name": name_, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started | m.Empty", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-LXD-name": name_, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_storage_pool_volumes_by_type(self, name: str, type: str, body: m.VolumesPost | bytes | None = None, *, idempotency_key: str | None = None, name_: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_post_storage_pool_volumes_by_type(self, name: str, type: str, body: m.VolumesPost | bytes | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, name_: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Create, copy or import a volume."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-LXD-name": name_, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-LXD-name": name_, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_storage_pool_volume(self, name: str, type: str, volume: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.Empty:
+    async def delete_storage_pool_volume(self, name: str, type: str, volume: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.Empty:
         """Delete a volume."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", None, {"project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", None, {"project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_storage_pool_volume(self, name: str, type: str, volume: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.OperationPlan:
+    async def plan_delete_storage_pool_volume(self, name: str, type: str, volume: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.OperationPlan:
         """Delete a volume."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", None, {"plan": True, "project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", None, {"plan": True, "project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool_volume(self, name: str, type: str, volume: str, *, with_access_entitlements: str | None = None, project: str | None = None, target: str | None = None) -> m.Volume:
         """Get a volume."""
         return cast("m.Volume", await self._send("GET", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", None, {"with-access-entitlements": with_access_entitlements, "project": project, "target": target}, {}))
 
-    async def patch_storage_pool_volume(self, name: str, type: str, volume: str, body: m.VolumePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.Empty:
+    async def patch_storage_pool_volume(self, name: str, type: str, volume: str, body: m.VolumePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.Empty:
         """Change fields of a volume."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", body, {"project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", body, {"project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_storage_pool_volume(self, name: str, type: str, volume: str, body: m.VolumePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.OperationPlan:
+    async def plan_patch_storage_pool_volume(self, name: str, type: str, volume: str, body: m.VolumePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.OperationPlan:
         """Change fields of a volume."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", body, {"plan": True, "project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", body, {"plan": True, "project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_storage_pool_volume(self, name: str, type: str, volume: str, body: m.VolumePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> Started | dict[str, Any]:
+    async def post_storage_pool_volume(self, name: str, type: str, volume: str, body: m.VolumePost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> Started | dict[str, Any]:
         """Rename, move or migrate a volume."""
-        return cast("Started | dict[str, Any]", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", body, {"project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started | dict[str, Any]", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", body, {"project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_storage_pool_volume(self, name: str, type: str, volume: str, body: m.VolumePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.OperationPlan:
+    async def plan_post_storage_pool_volume(self, name: str, type: str, volume: str, body: m.VolumePost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.OperationPlan:
         """Rename, move or migrate a volume."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", body, {"plan": True, "project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", body, {"plan": True, "project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_storage_pool_volume(self, name: str, type: str, volume: str, body: m.VolumePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.Empty:
+    async def put_storage_pool_volume(self, name: str, type: str, volume: str, body: m.VolumePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.Empty:
         """Update a volume, or restore a snapshot."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", body, {"project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", body, {"project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_storage_pool_volume(self, name: str, type: str, volume: str, body: m.VolumePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.OperationPlan:
+    async def plan_put_storage_pool_volume(self, name: str, type: str, volume: str, body: m.VolumePut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None, trash: bool | None = None) -> m.OperationPlan:
         """Update a volume, or restore a snapshot."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", body, {"plan": True, "project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}", body, {"plan": True, "project": project, "target": target, "trash": trash}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool_volume_backups(self, name: str, type: str, volume: str, *, project: str | None = None, recursion: int | None = 1, target: str | None = None) -> list[m.VolumeBackupSpec]:
         """List a volume's backups."""
         return cast("list[m.VolumeBackupSpec]", await self._send("GET", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups", None, {"project": project, "recursion": recursion, "target": target}, {}))
 
-    async def post_storage_pool_volume_backups(self, name: str, type: str, volume: str, body: m.VolumeBackupsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started:
+    async def post_storage_pool_volume_backups(self, name: str, type: str, volume: str, body: m.VolumeBackupsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started:
         """Create a volume backup."""
-        return cast("Started", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_storage_pool_volume_backups(self, name: str, type: str, volume: str, body: m.VolumeBackupsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_post_storage_pool_volume_backups(self, name: str, type: str, volume: str, body: m.VolumeBackupsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Create a volume backup."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_storage_pool_volume_backup(self, name: str, type: str, volume: str, backup: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started:
+    async def delete_storage_pool_volume_backup(self, name: str, type: str, volume: str, backup: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started:
         """Delete a volume backup."""
-        return cast("Started", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups/{part(backup)}", None, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups/{part(backup)}", None, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_storage_pool_volume_backup(self, name: str, type: str, volume: str, backup: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_delete_storage_pool_volume_backup(self, name: str, type: str, volume: str, backup: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Delete a volume backup."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups/{part(backup)}", None, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups/{part(backup)}", None, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool_volume_backup(self, name: str, type: str, volume: str, backup: str, *, project: str | None = None, target: str | None = None) -> m.VolumeBackupSpec:
         """Get a volume backup."""
         return cast("m.VolumeBackupSpec", await self._send("GET", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups/{part(backup)}", None, {"project": project, "target": target}, {}))
 
-    async def post_storage_pool_volume_backup(self, name: str, type: str, volume: str, backup: str, body: m.BackupPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started:
+    async def post_storage_pool_volume_backup(self, name: str, type: str, volume: str, backup: str, body: m.BackupPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started:
         """Rename a volume backup."""
-        return cast("Started", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups/{part(backup)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups/{part(backup)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_storage_pool_volume_backup(self, name: str, type: str, volume: str, backup: str, body: m.BackupPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_post_storage_pool_volume_backup(self, name: str, type: str, volume: str, backup: str, body: m.BackupPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Rename a volume backup."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups/{part(backup)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups/{part(backup)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool_volume_backup_export(self, name: str, type: str, volume: str, backup: str, *, project: str | None = None, target: str | None = None) -> bytes:
         """Download a volume backup."""
@@ -1817,49 +1829,49 @@ class Api(Routes):
         """List a volume's snapshots."""
         return cast("list[m.VolumeSnapshotSpec]", await self._send("GET", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots", None, {"project": project, "recursion": recursion, "target": target}, {}))
 
-    async def post_storage_pool_volume_snapshots(self, name: str, type: str, volume: str, body: m.VolumeSnapshotsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started:
+    async def post_storage_pool_volume_snapshots(self, name: str, type: str, volume: str, body: m.VolumeSnapshotsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started:
         """Create a volume snapshot."""
-        return cast("Started", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_storage_pool_volume_snapshots(self, name: str, type: str, volume: str, body: m.VolumeSnapshotsPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_post_storage_pool_volume_snapshots(self, name: str, type: str, volume: str, body: m.VolumeSnapshotsPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Create a volume snapshot."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def delete_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started:
+    async def delete_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started:
         """Delete a volume snapshot."""
-        return cast("Started", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", None, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", None, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_delete_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Delete a volume snapshot."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", None, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", None, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, *, project: str | None = None, target: str | None = None) -> m.VolumeSnapshotSpec:
         """Get a volume snapshot."""
         return cast("m.VolumeSnapshotSpec", await self._send("GET", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", None, {"project": project, "target": target}, {}))
 
-    async def patch_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, body: m.VolumeSnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.Empty:
+    async def patch_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, body: m.VolumeSnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.Empty:
         """Change fields of a volume snapshot."""
-        return cast("m.Empty", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_patch_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, body: m.VolumeSnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_patch_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, body: m.VolumeSnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Change fields of a volume snapshot."""
-        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PATCH", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def post_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, body: m.VolumeSnapshotPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started:
+    async def post_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, body: m.VolumeSnapshotPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started:
         """Rename a volume snapshot."""
-        return cast("Started", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_post_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, body: m.VolumeSnapshotPost | None = None, *, idempotency_key: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_post_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, body: m.VolumeSnapshotPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Rename a volume snapshot."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def put_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, body: m.VolumeSnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.Empty:
+    async def put_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, body: m.VolumeSnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.Empty:
         """Update a volume snapshot."""
-        return cast("m.Empty", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_put_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, body: m.VolumeSnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
+    async def plan_put_storage_pool_volume_snapshot(self, name: str, type: str, volume: str, snapshot: str, body: m.VolumeSnapshotPut | None = None, *, idempotency_key: str | None = None, if_match: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> m.OperationPlan:
         """Update a volume snapshot."""
-        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("PUT", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/snapshots/{part(snapshot)}", body, {"plan": True, "project": project, "target": target}, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool_volume_state(self, name: str, type: str, volume: str, *, project: str | None = None, target: str | None = None) -> m.VolumeState:
         """Get a volume's usage."""
@@ -1877,25 +1889,25 @@ class Api(Routes):
         """List the entries of the trash."""
         return cast("list[m.TrashEntry]", await self._send("GET", "/1.0/trash", None, {"all-projects": all_projects, "project": project, "recursion": recursion}, {}))
 
-    async def delete_trash_by_id(self, id: str, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> Started:
+    async def delete_trash_by_id(self, id: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> Started:
         """Delete an entry of the trash with its data."""
-        return cast("Started", await self._send("DELETE", f"/1.0/trash/{part(id)}", None, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("Started", await self._send("DELETE", f"/1.0/trash/{part(id)}", None, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_delete_trash_by_id(self, id: str, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
+    async def plan_delete_trash_by_id(self, id: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
         """Delete an entry of the trash with its data."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/trash/{part(id)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/trash/{part(id)}", None, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
     async def get_trash_by_id(self, id: str) -> m.TrashEntry:
         """Get an entry of the trash."""
         return cast("m.TrashEntry", await self._send("GET", f"/1.0/trash/{part(id)}", None, {}, {}))
 
-    async def post_trash_restore(self, id: str, body: m.TrashRestorePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> Started:
+    async def post_trash_restore(self, id: str, body: m.TrashRestorePost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> Started:
         """Restore an entry of the trash."""
-        return cast("Started", await self._send("POST", f"/1.0/trash/{part(id)}/restore", body, {}, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("Started", await self._send("POST", f"/1.0/trash/{part(id)}/restore", body, {}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def plan_post_trash_restore(self, id: str, body: m.TrashRestorePost | None = None, *, idempotency_key: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
+    async def plan_post_trash_restore(self, id: str, body: m.TrashRestorePost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_plan: str | None = None) -> m.OperationPlan:
         """Restore an entry of the trash."""
-        return cast("m.OperationPlan", await self._send("POST", f"/1.0/trash/{part(id)}/restore", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "X-Troupe-If-Plan": x_troupe_if_plan}))
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/trash/{part(id)}/restore", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
     async def get_usage(self, *, pool: str | None = None, range: str | None = None, target: str | None = None) -> m.UsageHistory:
         """Get the past usage of the host or of a pool."""

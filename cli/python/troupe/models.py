@@ -447,12 +447,23 @@ Event = TypedDict("Event", {
     "cursor": str,
     "location": str,
     "metadata": dict[str, Any],
+    "operation": str,
+    "origin": str,
     "parent_id": str,
     "project": str,
     "resource_id": str,
     "resource_version": int,
-    "subject": str,
     "timestamp": str,
+    "type": str,
+}, total=False)
+EventType = TypedDict("EventType", {
+    "action": str,
+    "context": "list[EventTypeField]",
+    "description": str,
+    "subject": str,
+}, total=False)
+EventTypeField = TypedDict("EventTypeField", {
+    "name": str,
     "type": str,
 }, total=False)
 ExecInstance = TypedDict("ExecInstance", {
@@ -652,6 +663,7 @@ Instance = TypedDict("Instance", {
     "access_entitlements": list[str],
     "architecture": str,
     "backups": "list[BackupSpec] | None",
+    "conditions": "InstanceConditions",
     "config": dict[str, str],
     "created_at": str,
     "description": str,
@@ -671,6 +683,24 @@ Instance = TypedDict("Instance", {
     "status": str,
     "status_code": int,
     "type": Literal['container', 'virtual-machine'],
+}, total=False)
+InstanceConditions = TypedDict("InstanceConditions", {
+    "addresses": "list[InstanceConditionsAddress]",
+    "health": str,
+    "health_message": str,
+    "last_exit": dict[str, Any] | None,
+    "oom_kills": int,
+    "pending_restart": list[str],
+}, total=False)
+InstanceConditionsAddress = TypedDict("InstanceConditionsAddress", {
+    "address": str,
+    "interface": str,
+}, total=False)
+InstanceConditionsExit = TypedDict("InstanceConditionsExit", {
+    "cause": str,
+    "signal": int,
+    "status": int,
+    "time": str,
 }, total=False)
 InstanceConsole = TypedDict("InstanceConsole", {
     "height": int,
@@ -708,6 +738,7 @@ InstanceSource = TypedDict("InstanceSource", {
 }, total=False)
 InstanceState = TypedDict("InstanceState", {
     "accelerator": str,
+    "conditions": "InstanceConditions",
     "cpu": "InstanceStateCpu",
     "disk": "dict[str, InstanceStateDiskUsage]",
     "memory": "InstanceStateMemory",
@@ -1526,6 +1557,7 @@ SinkState = TypedDict("SinkState", {
     "delivered": int,
     "failed": int,
     "failing": bool,
+    "failing_since": str,
     "gaps": int,
     "lag": int,
     "last_delivered_at": str,
@@ -1679,8 +1711,11 @@ Subscription = TypedDict("Subscription", {
     "created_at": str,
     "filter": "SubscriptionFilter",
     "lag": int,
+    "location": str,
     "name": str,
     "owner": str,
+    "unacknowledged": int,
+    "workers": int,
 }, total=False)
 SubscriptionFilter = TypedDict("SubscriptionFilter", {
     "level": str,

@@ -47,7 +47,8 @@ class Subscriber(abc.ABC):
         `filter`: subjects PROJECT.KIND.NAME.VERB with * and >; without one, the client's project and the server's own. `since`: a
         cursor or "beginning"; without it, from now on. `durable`: the daemon keeps the position under this name, and takes an
         event for done when the next one is asked for: the one at which a program leaves the loop comes again. The subscription
-        belongs to `project`, or else to the server. `snapshot`: first an event of the type "snapshot" for each resource, and then a
+        belongs to `project`, or else to the server and by default has the events of all projects.
+        `snapshot`: first an event of the type "snapshot" for each resource, and then a
         "marker"; a connection that is lost before the marker repeats them. `changes`: fills `Event.changes`.
         Raises `Gap` where events are not kept any more."""
         if snapshot and (since or durable):
