@@ -72,19 +72,18 @@ struct log_to_trace final : spdlog::sinks::base_sink<std::mutex> {
 void follow_script() {
   chosen_scenario() = {.has_cloud = true};
   form_cluster();
-  start_watcher();
   run_scripted_cases();
   check_watcher();
   std::printf("passed: %016lx script\n", hash_of_run());
 }
 
 void print_success(const std::string& succeeded) {
+  check_watcher();
   std::printf("passed: %016lx%s\n", hash_of_run(), succeeded.c_str());
 }
 
 void simulate(uint64_t seed) {
   form_cluster();
-  start_watcher();
   auto end = now() + 25s;
   bool have_faults_ended = false;
   start_fiber(nullptr, [&] {
@@ -118,6 +117,7 @@ int main(int argc, char** argv) {
   begin_world(*seed, traces);
   seed_openssl();
   run_world([&] {
+    start_watcher();
     if (has_documents) return print_success(run_document_rounds(*seed % 10 == 9));
     if (has_backups) return print_success(run_backup_year(*seed == 0 ? 50 : 365));
     if (has_loss) return print_success(run_loss_round());

@@ -40,8 +40,12 @@ void open_watch(daemon& at, uint64_t number) {
   ask_through<subscription_ptr>(role::rest_door, *at.with, role::events, opened, request);
 }
 
+bool has_cluster() {
+  return std::ranges::any_of(hosts(), [](const host* one) { return serves(*one) && !is_outside(*one); });
+}
+
 bool has_lost_watch() {
-  return watched_daemon == nullptr || watched_daemon->has_crashed || is_outside(watched_daemon->on);
+  return watched_daemon == nullptr || watched_daemon->has_crashed || (is_outside(watched_daemon->on) && has_cluster());
 }
 
 /// The URLs of all that the lists have, with the IDs and versions of resources.
@@ -87,16 +91,24 @@ std::string watch_difference() {
   return listed.empty() ? "" : "it lacks " + listed.begin()->first;
 }
 
+void watch_anew() {
+  auto& chosen = has_cluster() ? any_running_host() : *hosts().front();
+  if (!serves(chosen)) return;
+  auto* at = watched_daemon = chosen.running;
+  watched.begin_snapshot();
+  schedule(at, {}, [at, number = ++watch_number] { open_watch(*at, number); });
+}
+
 } // namespace
 
+// The pause grows, because a run can last a year.
 void start_watcher() {
   start_fiber(nullptr, [] {
-    for (auto leaves_at = now() + random_time(30s);; leaves_at = duration::max()) {
-      auto* at = watched_daemon = any_running_host().running;
-      watched.begin_snapshot();
-      schedule(at, {}, [at, number = ++watch_number] { open_watch(*at, number); });
-      while (!wait_until([&] { return has_lost_watch() || (now() > leaves_at && !is_watch_checked); }, 24h)) continue;
-      wait_for(100ms);
+    wait_until([] { return !hosts().empty(); }, 1h);
+    for (auto leaves_at = now() + random_time(30s); !is_watch_checked; wait_for(200ms + now() / 100)) {
+      bool leaves = now() > leaves_at;
+      if (leaves) leaves_at = duration::max();
+      if (leaves || has_lost_watch()) watch_anew();
     }
   });
 }
@@ -106,6 +118,7 @@ void check_watcher() {
   auto deadline = now() + 30s;
   for (auto problem = watch_difference(); !problem.empty(); problem = watch_difference()) {
     require(now() < deadline, "The cache of a watch differs from the lists: " + problem);
+    if (has_lost_watch()) watch_anew();
     wait_for(1s);
   }
 }
