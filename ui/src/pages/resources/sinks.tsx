@@ -67,7 +67,7 @@ export const sinkView = defineView<Sink>({
     },
     descriptionColumn,
   ],
-  hint: "A sink sends the server's events to a webhook, NATS, Loki, syslog, OTLP or a file, or tells people by mail or chat.",
+  hint: "A sink sends the server's events to a webhook, NATS, Loki, syslog, OTLP or a file, or notifies people by mail or chat.",
   fields: {
     filter: (of) => (
       <ParsedField label="Subjects" type="strings" of={of} help={subjects} example={["default.instance.>"]} />
