@@ -1,7 +1,10 @@
 #include "actors/events/event_filter.hpp"
 
+#include "actors/events/event_history.hpp"
 #include "actors/records/lifecycle_event.hpp"
+#include "actors/records/records.hpp"
 #include "messages/percent.hpp"
+#include "messages/rights.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -57,6 +60,8 @@ event_facts facts_of(schema::Event::Reader event) {
   facts.level = event.getLevel();
   facts.origin = event.getOrigin();
   facts.number = event.getNumber();
+  facts.seq = event.getSeq();
+  facts.time = event.getTime();
   facts.project = subject_part(view(event.getProject()));
   if (facts.type == schema::Event::Type::LOGGING) {
     facts.kind = "log";
@@ -133,10 +138,24 @@ bool event_matcher::everything() const {
          principal_.empty() && !reader_;
 }
 
-event_matcher event_matcher::for_reader(const principal& who) const {
+event_matcher event_matcher::for_reader(const principal& who, const snapshot& records) const {
   auto out = *this;
   if (who.level != trust::full) out.reader_ = std::make_shared<const principal>(who);
+  if (who.may("can_view_events", the_project("*"))) return out;
+  static const auto namings = *parse({{"*.project.*.created", "*.project.*.renamed"}});
+  for (const auto& project : who.level == trust::restricted ? who.projects : keys_of(records, table::projects)) {
+    if (!who.knows(project)) continue;
+    history_search search{{.wanted = namings, .entity = history_prefix("project", "default", project), .count_max = 1}};
+    while (search.go_on(records)) continue;
+    for (const auto& event : search.found()) out.project_starts_[subject_part(project)] = event.read(facts_of);
+  }
   return out;
+}
+
+// In a cluster, neither the order of the log nor the clocks alone prove that an event came before another.
+bool event_matcher::is_of_former_project(const event_facts& facts) const {
+  auto start = project_starts_.find(facts.kind == "project" ? facts.name : facts.project);
+  return start != project_starts_.end() && facts.seq < start->second.seq && facts.time < start->second.time;
 }
 
 bool event_matcher::fits(const event_facts& facts, size_t parts) const {
@@ -150,6 +169,7 @@ bool event_matcher::fits(const event_facts& facts, size_t parts) const {
 }
 
 bool event_matcher::matches(const event_facts& facts) const {
+  if (reader_ && is_of_former_project(facts)) return false;
   if (reader_ && facts.kind == "project" && !reader_->knows(percent_decoded(facts.name).value_or(""))) return false;
   return wants(facts.type) && facts.level >= least_level_ &&
          (operation_.empty() || operation_ == facts.operation || std::ranges::count(facts.ancestors, operation_) > 0) &&

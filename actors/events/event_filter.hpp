@@ -4,11 +4,14 @@
 #include "messages/error.hpp"
 #include "messages/event.capnp.h"
 
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace troupe {
+
+class snapshot;
 
 /// Which events a subscriber wants, as it says so. An empty member means all.
 struct event_filter {
@@ -33,6 +36,8 @@ struct event_facts {
   uint32_t origin = 0;
   uint64_t number = 0;
   std::vector<std::string> ancestors = {}; // of the operation that has made the change
+  uint64_t seq = 0;
+  int64_t time = 0;
 };
 event_facts facts_of(schema::Event::Reader event);
 /// One part of a subject, whatever the name is.
@@ -46,8 +51,9 @@ public:
   /// fault::invalid, with the offending word: malformed subjects, unknown types, too many of them.
   static outcome<event_matcher> parse(const event_filter& filter);
 
-  /// The events about projects are in project default, and match only those that the reader knows.
-  event_matcher for_reader(const principal& who) const;
+  /// The events about projects are in project default, and match only those that the reader knows. Nor does a tenant
+  /// get the events of a former project that had the name of its own.
+  event_matcher for_reader(const principal& who, const snapshot& records) const;
   const principal& reader() const { return reader_ ? *reader_ : internal_header()->who; }
 
   bool matches(const event_facts& facts) const;
@@ -64,12 +70,14 @@ private:
   };
   static outcome<pattern> parse_subject(std::string_view subject);
   bool fits(const event_facts& facts, size_t parts) const;
+  bool is_of_former_project(const event_facts& facts) const;
 
   std::vector<pattern> subjects_;
   uint8_t types_ = 0; // bits by schema::Event::Type
   schema::Event::Level least_level_ = schema::Event::Level::DEBUG;
   std::string operation_, principal_;
-  std::shared_ptr<const principal> reader_; // null: an administrator
+  std::shared_ptr<const principal> reader_;           // null: an administrator
+  std::map<std::string, event_facts> project_starts_; // the event that gave each project its name
 };
 
 } // namespace troupe

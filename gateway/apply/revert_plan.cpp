@@ -25,8 +25,10 @@ outcome<message<schema::Event>> find_event(const api_session& session, const std
     seq = cursor->seq;
   }
   auto event = load<schema::Event>(session.with.db.read(), table::events, event_key(*seq));
-  auto is_visible = [&who = session.head.who](schema::Event::Reader e) {
-    return may_follow(who, view(e.getProject())) && (e.getAction() == "document-applied" || may_see_changes(who, e));
+  auto is_visible = [&who = session.head.who, &db = session.with.db](schema::Event::Reader e) {
+    return event_matcher::parse({})->for_reader(who, db.read()).matches(facts_of(e)) &&
+           may_follow(who, view(e.getProject())) &&
+           (e.getAction() == "document-applied" || may_see_changes(db, who, e));
   };
   if (!event || !event->read(is_visible)) return fail(fault::not_found, "Event not found; it may have expired");
   return *event;
@@ -78,7 +80,7 @@ private:
     auto of = subject_of_event(event);
     auto action = view(event.getAction()), verb = action.substr(action.rfind('-') + 1);
     if (std::ranges::count(document_lists(), of.type, &document_list::type) == 0) return {}; // an image, a trash entry
-    if (!may_see_changes(session_.head.who, event))
+    if (!may_see_changes(session_.with.db, session_.head.who, event))
       return fail(fault::forbidden, "not authorized: the apply has changed a resource that you may not see");
     bool is_new = created_.contains(of.key()) || created_.contains(applied_key("", "/1.0/projects/" + of.project));
     if ((is_new && verb != "created") || (verb == "updated" && event.getChanges().size() == 0)) return {};

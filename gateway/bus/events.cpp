@@ -150,9 +150,7 @@ kj::Promise<bus::Subscription::Client> open(const call_ptr& c, open_subscription
   auto in = std::make_shared<inbox>();
   request.head = c->at.head;
   request.deliver = [&db = c->with().db, in, head = c->at.head](delivery one) {
-    auto is_hidden = [&](auto e) { return e.hasChanges() && !may_still_see_changes(db, head->who, e); };
-    if (one.what == delivery::kind::event && head->who.level != trust::full && one.event.read(is_hidden))
-      one.event = changed(one.event, [](schema::Event::Builder e) { e.disownChanges(); });
+    if (one.what == delivery::kind::event) one.event = as_seen_by(db, head->who, one.event);
     in->put(std::move(one));
   };
   request.ended = [in](const error& why) { in->put(why); };
@@ -223,7 +221,9 @@ kj::Promise<void> continue_search(const call_ptr& c, const std::shared_ptr<histo
     if (has_more) return continue_search(c, search);
     auto list = c->results<bus::EventStream::SearchResults>().initEvents(search->found().size());
     for (unsigned i = 0; i < list.size(); ++i)
-      as_seen_by(c->at.head->who, search->found()[i]).read([&](auto event) { list.setWithCaveats(i, event); });
+      as_seen_by(c->with().db, c->at.head->who, search->found()[i]).read([&](auto event) {
+        list.setWithCaveats(i, event);
+      });
     return kj::READY_NOW;
   });
 }
@@ -260,7 +260,7 @@ kj::Promise<void> search_events(const call_ptr& c) {
   auto params = c->params<bus::EventStream::SearchParams>();
   if (params.getLimit() > history_max) refuse(fault::invalid, "\"limit\" must be between 1 and 10000");
   auto filter = filter_of(c, params.getFilter(), false);
-  history_query query{value_of(event_matcher::parse(filter)).for_reader(c->at.head->who)};
+  history_query query{value_of(event_matcher::parse(filter)).for_reader(c->at.head->who, c->with().db.read())};
   query.before = params.getBefore();
   query.count_max = params.getLimit() == 0 ? history_shown : params.getLimit();
   if (params.getAfter() >= 0) query.after = params.getAfter();
@@ -303,7 +303,7 @@ kj::Promise<void> list_history(const call_ptr& c) {
       [&db = c->with().db, kind = text(params.getKind()), project = c->at.head->project, name = text(params.getName()),
        before = params.getBefore(), head = c->at.head, limit]() -> outcome<message<results>> {
         auto found = entity_history(
-            db.read(), {.wanted = event_matcher::parse({})->for_reader(head->who),
+            db.read(), {.wanted = event_matcher::parse({})->for_reader(head->who, db.read()),
                         .entity = kind == "id" ? history_prefix(name) : history_prefix(kind, project, name),
                         .before = before,
                         .count_max = limit});
@@ -312,7 +312,7 @@ kj::Promise<void> list_history(const call_ptr& c) {
         return message<results>::make([&](results::Builder out) {
           auto list = out.initEvents(static_cast<unsigned>(found.size()));
           for (unsigned i = 0; i < found.size(); ++i)
-            as_seen_by(head->who, found[i]).read([&](auto event) { list.setWithCaveats(i, event); });
+            as_seen_by(db, head->who, found[i]).read([&](auto event) { list.setWithCaveats(i, event); });
         });
       });
 }

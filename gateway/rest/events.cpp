@@ -174,7 +174,7 @@ outcome<history_query> history_query_of(const rest_request& from) {
   if (!entity) return tl::unexpected{entity.error()};
   auto wanted = (of_one ? filter_within(from, {}) : filter_of(from, false)).and_then(event_matcher::parse);
   if (!wanted) return tl::unexpected{wanted.error()};
-  history_query out{wanted->for_reader(from.head->who), std::move(*entity)};
+  history_query out{wanted->for_reader(from.head->who, from.with().db.read()), std::move(*entity)};
   if (from.http->query.contains("id")) {
     if (of_one || !is_uuid(parameter(from, "id")))
       return fail(fault::invalid, R"("id" must be a UUID, and excludes "entity")");
@@ -184,12 +184,12 @@ outcome<history_query> history_query_of(const rest_request& from) {
   return out;
 }
 
-std::string history_json(const principal& who, const std::deque<message<schema::Event>>& events) {
+std::string history_json(const store& db, const principal& who, const std::deque<message<schema::Event>>& events) {
   json_list list;
   for (auto& event : events)
     event.read([&](schema::Event::Reader e) {
       list.next() += event_json(e, to_string({e.getEpoch(), text(e.getMember()), e.getSeq()}),
-                                e.hasChanges() && may_see_changes(who, e));
+                                e.hasChanges() && may_see_changes(db, who, e));
     });
   return std::move(list).take();
 }
@@ -199,7 +199,7 @@ void search_history(const rest_request& from, const std::shared_ptr<history_sear
   auto portion = [from, search] {
     if (from.answer.gone()) return;
     if (search->go_on(from.with().db.read())) return search_history(from, search);
-    reply_sync(from, history_json(from.head->who, search->found()));
+    reply_sync(from, history_json(from.with().db, from.head->who, search->found()));
   };
   if (!from.with().blocking.submit(keyed_work{"history for " + from.head->who.username, portion}))
     reply_error(from, {fault::busy, "The server is overloaded; try again"});
@@ -211,7 +211,7 @@ void open_events(const rest_request& from, open_subscription request, std::optio
   auto session = std::make_shared<event_session>(own ? event_session::dialect::cursors : event_session::dialect::lxd,
                                                  std::move(position));
   if (is_true(from.http->parameter("changes")))
-    session->show_changes_if(std::bind_front(may_still_see_changes, std::cref(from.with().db), from.head->who));
+    session->show_changes_if(std::bind_front(may_see_changes, std::cref(from.with().db), from.head->who));
   session->report(filter_warnings(request));
   bool is_worker = request.worker.has_value();
   request.deliver = [session](const delivery& what) { session->deliver(what); };

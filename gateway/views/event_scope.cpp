@@ -1,5 +1,7 @@
 #include "gateway/views/event_scope.hpp"
 
+#include "actors/records/resource_tables.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "gateway/trust/trust.hpp"
 #include "messages/config_key.hpp"
 #include "messages/rights.hpp"
@@ -13,6 +15,12 @@ namespace {
 std::string_view project_of(std::string_view word) { return word == "_" ? std::string_view{} : word; }
 
 bool sees_server_events(const principal& who) { return who.may("can_view_privileged_events", the_server()); }
+
+bool sees_values(const principal& who, std::string_view project, std::string_view path) {
+  // Viewers do not see all the config of these.
+  bool is_for_editors = has_word("server storage_pool network", guard_of_path(project, path).type);
+  return visibility_of(who, project, path) >= (is_for_editors ? visibility::whole : visibility::without_secrets);
+}
 
 } // namespace
 
@@ -40,24 +48,30 @@ std::string_view path_of_source(schema::Event::Reader event) {
   return source.substr(0, source.find("?project="));
 }
 
-bool may_see_changes(const principal& who, schema::Event::Reader event) {
+// Permissions name their resources. So those that a stream has begun with may be stale, and one on a name says nothing
+// about a former resource of that name.
+bool may_see_changes(const store& db, const principal& who, schema::Event::Reader event) {
   if (who.level == trust::full) return true;
   auto project = view(event.getProject()), path = path_of_source(event);
-  // Viewers do not see all the config of these.
-  bool is_for_editors = has_word("server storage_pool network", guard_of_path(project, path).type);
-  return visibility_of(who, project, path) >= (is_for_editors ? visibility::whole : visibility::without_secrets);
-}
-
-bool may_still_see_changes(const store& db, const principal& who, schema::Event::Reader event) {
-  if (who.level != trust::granted) return may_see_changes(who, event);
+  if (who.level != trust::granted) return sees_values(who, project, path);
+  auto records = db.read();
   auto now = who;
-  give_rights(now, db.read());
-  return may_see_changes(now, event);
+  give_rights(now, records);
+  if (!sees_values(now, project, path)) return false;
+  for (auto id : {event.getResourceId(), event.getParentId()})
+    if (auto key = record_with_id(records, view(id))) {
+      auto at = address_of_record(*key, records.get(key->first, key->second).value());
+      if (sees_values(now, at.project, at.path)) return true;
+    }
+  auto any_other = guard_of_path(project, path);
+  if (event.getResourceId().size() == 0 || any_other.name.empty()) return true;
+  any_other.name += '\n';
+  return now.may("can_view", any_other);
 }
 
-message<schema::Event> as_seen_by(const principal& who, const message<schema::Event>& event) {
+message<schema::Event> as_seen_by(const store& db, const principal& who, const message<schema::Event>& event) {
   bool is_visible = who.level == trust::full ||
-                    event.read([&](schema::Event::Reader e) { return !e.hasChanges() || may_see_changes(who, e); });
+                    event.read([&](schema::Event::Reader e) { return !e.hasChanges() || may_see_changes(db, who, e); });
   return is_visible ? event : changed(event, [](schema::Event::Builder e) { e.disownChanges(); });
 }
 

@@ -27,10 +27,8 @@ bool may_follow(const principal& who, std::string_view project);
 /// The event's source without its query.
 std::string_view path_of_source(schema::Event::Reader event);
 /// Whether the client could read the values in the event's changes from the resource itself.
-bool may_see_changes(const principal& who, schema::Event::Reader event);
+bool may_see_changes(const store& db, const principal& who, schema::Event::Reader event);
 /// The event without its changes, unless the client may see them.
-message<schema::Event> as_seen_by(const principal& who, const message<schema::Event>& event);
-/// For a stream, whose reader's permissions may have been renamed or deleted with their resources since it was opened.
-bool may_still_see_changes(const store& db, const principal& who, schema::Event::Reader event);
+message<schema::Event> as_seen_by(const store& db, const principal& who, const message<schema::Event>& event);
 
 } // namespace troupe

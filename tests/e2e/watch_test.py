@@ -121,6 +121,22 @@ class OneServer(RolesTest):
         self.assertNotIn("changes", take(events)[0]["metadata"])
         self.assertEqual(list(snapshot_of(self.stream(reader, watch=1, filter="default.profile.>"))), ["/1.0/profiles/renamed"])
 
+    def test_a_tenant_does_not_read_the_past_of_a_name(self):
+        self.create("projects", "reused", description="private")
+        self.must("PATCH", "/1.0/profiles/default?project=reused", {"description": "private"})
+        number = self.daemon.get("/1.0/events/history?filter=reused.profile.>")[-1]["cursor"]
+        self.must("DELETE", "/1.0/projects/reused")
+        tenant = self.tenant("reused")
+        self.create("profiles", "p", "?project=reused", description="earlier")
+        self.must("DELETE", "/1.0/profiles/p?project=reused")
+        self.create("profiles", "p", "?project=reused", description="visible")
+        self.group("few", ("project", "/1.0/projects/reused", "can_view_events"), ("profile", "/1.0/profiles/p?project=reused", "can_view"))
+        for who, wanted in ((tenant, {"earlier", "visible"}), (self.member_of("few", "joe"), {"visible"})):
+            streams = [self.stream(who, project="reused", since="beginning", changes=1, **more) for more in ({}, {"durable": f"d{len(wanted)}"})]
+            texts = [str(list(itertools.takewhile(lambda frame: frame["type"] != "bookmark", one))) for one in streams]
+            for text in (*texts, str(self.call("GET", "/1.0/events/history?project=reused", None, who))):
+                self.assertEqual({word for word in ("private", "earlier", "visible", number) if f"'{word}'" in text}, wanted)
+
     def test_a_filter_that_cannot_match_is_reported(self):
         for more in ({}, {"watch": 1}):
             self.assertIn('did you mean "instance"', next(iter(self.stream(filter="default.instances.*.start", **more)))["warnings"][0])
