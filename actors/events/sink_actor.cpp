@@ -11,7 +11,6 @@
 #include "actors/records/members.hpp"
 #include "actors/records/records.hpp"
 #include "backends/sink/sink_config.hpp"
-#include "messages/event_catalog.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -434,7 +433,7 @@ void restore(const sink_ptr& me) {
   auto left = std::chrono::nanoseconds{until - now_ns()};
   me->resting = stopped || left.count() > 0;
   if (me->resting && !stopped) send_later(me->self, left, sink_retry{});
-  auto problems = joined(unmatchable_subjects(me->setup.filter.subjects), " ");
+  auto problems = me->setup.filter_problems();
   if (!problems.empty()) return raise_warning(me->with, sink_filter_is_dead, "", url_of(me), problems);
   resolve_warning(me->with, sink_filter_is_dead, "", url_of(me));
 }

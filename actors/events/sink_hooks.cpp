@@ -6,6 +6,7 @@
 #include "actors/resources/hooks.hpp"
 #include "backends/sink/sink_config.hpp"
 #include "messages/json.hpp"
+#include "runtime/base/text.hpp"
 
 #include <algorithm>
 
@@ -49,6 +50,7 @@ outcome<void> validate_sink(resource_change& change) {
   for (auto& [key, value] : change.given_config())
     if (auto row = find_sink_key(type, key); row && row->secret) {
       config.erase(key);
+      if (!value.empty()) std::erase_if(secrets, [name = lower(key)](auto& one) { return lower(one.first) == name; });
       secrets.insert_or_assign(key, value);
     }
   std::erase_if(secrets, [](auto& entry) { return entry.second.empty(); });

@@ -6,7 +6,9 @@
 #include "actors/records/members.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "backends/sink/sink_config.hpp"
+#include "messages/event_catalog.hpp"
 #include "messages/sink.capnp.h"
+#include "runtime/base/text.hpp"
 
 #include <mutex>
 
@@ -72,6 +74,18 @@ sink_setup::sink_setup(const snapshot& records, const std::string& name) {
 bool sink_setup::wants(const store& db, schema::Event::Reader event) const {
   if (only_ended_operations) return has_word("Success Failure Cancelled", view(event.getAction()));
   return !only_trouble || is_trouble(db.read(), event);
+}
+
+std::string sink_setup::filter_problems() const {
+  auto out = unmatchable_subjects(filter.subjects);
+  for (const auto& subject : filter.subjects) {
+    auto parts = split(subject, '.');
+    if (parts.size() < 2 || has_word("* >", parts[1])) continue;
+    std::string type{parts[1] == "log" ? "logging" : has_word("operation security", parts[1]) ? parts[1] : "lifecycle"};
+    if (only_ended_operations ? type != "operation" : std::ranges::count(filter.types, type) == 0)
+      out.push_back(('"' + subject + "\" needs events of a type that the sink does not take: ").append(type));
+  }
+  return joined(out, "; ");
 }
 
 std::chrono::nanoseconds sink_setup::gathering_time(int64_t last_delivered_at) const {

@@ -18,6 +18,8 @@ struct sink_setup {
 
   /// For an event that matches the filter.
   bool wants(const store& db, schema::Event::Reader event) const;
+  /// Names the subjects that select nothing for this sink; empty: none.
+  std::string filter_problems() const;
   /// The most events that wait in the sink, and that go into one write.
   uint32_t window() const { return is_grouped ? 20'000 : 256; }
   size_t batch_max() const { return is_grouped ? window() : 100; }

@@ -239,6 +239,12 @@ input(type="imtcp" address="127.0.0.1" port="{port}")
             self.daemon.troupe("sink", "test", "it")
             self.assertIn(part, web.taken[-1].body.decode())
 
+    def test_a_filter_of_another_type_and_a_header_in_another_case(self):
+        self.sink("otlp", self.web().key, "header.Authorization=old", *CREATED)
+        self.daemon.troupe("sink", "set", "it", "header.authorization=new")
+        self.assertEqual(self.daemon.get("/1.0/sinks/it")["secrets"], ["header.authorization"])
+        eventually(lambda: self.warnings() == ["Filter of a sink cannot match"], "the warning")
+
     def test_a_dead_filter_is_a_warning(self):
         self.sink("file", "--filter", "default.instances.>")
         eventually(lambda: self.warnings() == ["Filter of a sink cannot match"], "the warning")
