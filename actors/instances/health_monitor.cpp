@@ -19,7 +19,8 @@ struct health_monitor {
   config_map keys;                        // health.* and environment.*
   clock::time_point since = clock::now(); // of its present health
   unsigned failures = 0;
-  bool is_restarting = false;
+  bool is_restarting = false, was_paused = false; // the latter: since the last probe began
+  clock::time_point held_until = {};
 };
 
 namespace {
@@ -91,6 +92,12 @@ void set_health(const instance_ptr& me, const std::string& health, const std::st
   });
 }
 
+void update_health_message(const instance_ptr& me, const std::string& message) {
+  if (me->status.read([&](auto s) { return view(s.getConditions().getHealthMessage()) == message; })) return;
+  change_conditions(me, [&](conditions_builder c) { c.setHealthMessage(message); });
+  store_conditions(me);
+}
+
 // A guest that does not shut down in time is killed. Other failures, such as a refusal, wait for the next delay.
 void restart_unhealthy(const instance_ptr& me, bool force) {
   me->health->is_restarting = true;
@@ -115,6 +122,7 @@ void take_probe_result(const instance_ptr& me, const outcome<void>& result) {
   auto& it = *me->health;
   auto health = health_of(*me);
   auto age = [&] { return health_monitor::clock::now() - it.since; };
+  if (!result && health != "healthy") update_health_message(me, result.error().message);
   if (!result && health == "starting" && age() < health_setting(it.keys, "health.start_period") * 1s) return;
   it.failures = result ? 0 : it.failures + 1;
   if (!result && it.failures < health_setting(it.keys, "health.retries")) return;
@@ -127,7 +135,7 @@ void take_probe_result(const instance_ptr& me, const outcome<void>& result) {
   // An agent that is too old for probes says nothing about the guest.
   if (result || result.error().code == fault::unsupported || !is_true(get(it.keys, "health.restart"))) return;
   auto delay = me->health_restarts == 0 ? 0s : std::min(5s * (1 << std::min(me->health_restarts, 6U)), 300s);
-  if (me->busy || it.is_restarting || age() < delay) return;
+  if (me->busy || it.is_restarting || age() < delay || health_monitor::clock::now() < it.held_until) return;
   ++me->health_restarts;
   restart_unhealthy(me, false);
 }
@@ -149,9 +157,10 @@ void probe_now(const instance_ptr& me) {
   };
   auto done = [me, next, monitor = std::weak_ptr{me->health}](const outcome<void>& result) {
     if (monitor.expired()) return;
-    if (can_be_probed(*me) && !*me->with.is_stopping) take_probe_result(me, result);
+    if (can_be_probed(*me) && !me->health->was_paused && !*me->with.is_stopping) take_probe_result(me, result);
     next();
   };
+  me->health->was_paused = false;
   if (!can_be_probed(*me) || !me->with.probes->submit(keyed_work{me->project, reporting_to(me->self, work, done)}))
     next();
 }
@@ -167,6 +176,7 @@ void probe_after(const instance_ptr& me, std::chrono::seconds delay) {
 bool configure_probes(const instance_ptr& me, const config_map& config) {
   auto keys = config;
   std::erase_if(keys, [](auto& one) { return one.second.empty() || !matches_key("health. environment.", one.first); });
+  if (me->health) me->health->was_paused |= !can_be_probed(*me);
   if (me->health && me->health->keys == keys) return false;
   bool has_probe = std::ranges::any_of(probe_keys, [&](const char* key) { return keys.contains(key); });
   auto former = std::exchange(me->health, has_probe ? std::make_shared<health_monitor>(health_monitor{keys}) : nullptr);
@@ -177,6 +187,10 @@ bool configure_probes(const instance_ptr& me, const config_map& config) {
   if (!is_other_probe && has_probe != health_of(*me).empty()) return false;
   set_health(me, has_probe ? "starting" : "");
   return true;
+}
+
+void hold_health_restart(const instance_ptr& me) {
+  if (me->health && !me->health->is_restarting) me->health->held_until = health_monitor::clock::now() + 10min;
 }
 
 } // namespace troupe

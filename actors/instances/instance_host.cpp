@@ -1,5 +1,6 @@
 #include "actors/instances/conditions.hpp"
 #include "actors/instances/guest_observer.hpp"
+#include "actors/instances/health_monitor.hpp"
 #include "actors/instances/host_change.hpp"
 #include "actors/instances/instance_adapt.hpp"
 #include "actors/instances/instance_fence.hpp"
@@ -195,6 +196,7 @@ void on_leader_ended(const instance_ptr& me, uint64_t life) {
 }
 
 void give_up_halting(const instance_ptr& me, const error& why) {
+  hold_health_restart(me);
   move(me, trigger::still_running);
   me->halting.deliver(why);
   me->halting = {};
@@ -283,12 +285,14 @@ void restore(const instance_ptr& me, const status_record& recorded) {
       });
     }
     enter(me, state == instance_state::FROZEN ? instance_state::FROZEN : instance_state::RUNNING);
+    bool has_new_init = !alive.leader_pidfd && leader > 0 && leader != monitor;
     watch(me, alive);
     borrow_again(me);
     me->live_is_restored = true;
     recover_life(me, false);
-    observe_guest(me);
+    has_new_init ? renew_conditions(me, expanded_config_of(*me)) : observe_guest(me);
     follow_conditions(me);
+    if (has_new_init) store_conditions(me);
     return;
   }
   if (state == instance_state::STOPPED) return;

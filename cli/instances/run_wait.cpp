@@ -10,7 +10,7 @@ outcome<void> run_wait(const invocation& call) {
   auto found = find_remote(call, call.text("INSTANCE"));
   if (!found) return tl::unexpected{found.error()};
   interrupt stop;
-  return wait_for_state(found->on, stop, found->name, call.text("STATE"), *timeout);
+  return wait_for_state(found->on, stop, found->name, call.text("STATE"), *timeout, false);
 }
 
 } // namespace troupe

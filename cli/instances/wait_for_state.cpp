@@ -29,8 +29,7 @@ bool has_agent(const remote& on, const std::string& path, const json& instance) 
   for (auto& event : *history) {
     auto action = event.value("/metadata/action"_json_pointer, "");
     if (action == "instance-agent-started") there = true;
-    if (action == "instance-agent-stopped" || action == "instance-started" || action == "instance-stopped")
-      there = false;
+    if (has_word("instance-agent-stopped instance-started instance-restarted instance-stopped", action)) there = false;
   }
   return there;
 }
@@ -65,12 +64,21 @@ std::string unmet_text(const std::string& state) {
   return "is not " + (state == "agent" ? "ready for commands" : state);
 }
 
-outcome<bool> is_in_state(const remote& on, const std::string& path, const std::string& wanted) {
+outcome<void> check_not_ended(const json& instance) {
+  auto last = instance.value("/conditions/last_exit"_json_pointer, json{});
+  if (instance.value("status", "") != "Stopped" || last.is_null() || last["cause"] == "stop" ||
+      is_true(instance.at("expanded_config").value("boot.autorestart", "")))
+    return {};
+  return fail(fault::invalid, "It has ended (" + last.value("cause", "") + "); see troupe info");
+}
+
+outcome<bool> is_in_state(const remote& on, const std::string& path, const std::string& wanted, bool was_started) {
   auto instance = on.at.get(on.url(path));
   if (!instance && instance.error().code == fault::not_found && wanted == "deleted") return true;
   if (!instance) return tl::unexpected{instance.error()};
   auto status = instance->value("status", "");
   bool runs = status == "Running" || status == "Ready";
+  if (was_started && has_word("ready agent address ipv4 ipv6 healthy", wanted)) TRY(check_not_ended(*instance));
   if (wanted == "running") return runs;
   if (wanted == "stopped") return status == "Stopped";
   if (wanted == "paused") return status == "Frozen";
@@ -88,13 +96,13 @@ bool is_cut_off(const auto& result, std::initializer_list<fault> unless) {
 } // namespace
 
 outcome<void> wait_for_state(const remote& on, const interrupt& stop, const std::string& instance,
-                             const std::string& state, long timeout_s) {
+                             const std::string& state, long timeout_s, bool was_started) {
   auto here = on.until(stop);
   auto path = "/1.0/instances/" + percent_encoded(instance);
   outcome<bool> there = false;
   bool has_answered = false;
   auto look = [&] {
-    there = is_in_state(here, path, state);
+    there = is_in_state(here, path, state, was_started);
     has_answered |= there.has_value();
     return there && !*there;
   };
@@ -102,11 +110,14 @@ outcome<void> wait_for_state(const remote& on, const interrupt& stop, const std:
     auto event = try_parse_json(text);
     auto source = event.is_object() ? event.value("/metadata/source"_json_pointer, "") : "";
     source.resize(std::min(source.size(), source.find('?')));
-    if (source != path) return true;
-    // A restart may have ended these conditions before the next look.
-    there = has_word("crashed oom-killed start-failed unhealthy", state) &&
-            event["metadata"]["action"] == "instance-" + state;
-    return !*there && look();
+    auto action = source.empty() ? "" : event["metadata"].value("action", "");
+    if (source != path) return action != "instance-renamed" || look();
+    // A restart, or the deletion of an ephemeral instance, may come before the next look.
+    bool is_gone = !look() && !there && there.error().code == fault::not_found;
+    if ((has_word("crashed oom-killed start-failed unhealthy", state) && action == "instance-" + state) ||
+        (is_gone && state == "stopped" && action == "instance-deleted"))
+      there = true;
+    return there ? !*there : is_gone && action != "instance-deleted";
   };
   auto deadline = std::chrono::steady_clock::now() + bounded_wait(std::max(timeout_s, 0L));
   outcome<void> heard;

@@ -161,6 +161,35 @@ class Containers(Guest, RolesTest):
         self.daemon.turn("freeze", self.name)
         self.assertIn("is not healthy", self.daemon.troupe("wait", self.name, "healthy", "--timeout", "0", check=False).stderr)
 
+    def test_waits_for_guests_that_end(self):
+        self.daemon.troupe("launch", "busybox", "job", "--ephemeral")
+        waits = [self.enterContext(subprocess.Popen([BIN / "troupe", "wait", "job", state, "--timeout", "100"], env=self.daemon.env)) for state in ("crashed", "stopped")]
+        self.configure("raw.lxc=lxc.init.cmd=/bin/sleep 3", "health.tcp=80")
+        self.assertIn("It has ended (exit)", self.daemon.troupe("restart", self.name, "--force", "--wait", "healthy", check=False).stderr)
+        os.kill(self.daemon.get("/1.0/instances/job/state")["pid"], signal.SIGKILL)
+        self.assertEqual([one.wait() for one in waits], [0, 0])
+
+    def test_a_slow_shutdown_is_not_turned_into_a_restart(self):
+        self.restart_with_init("exec sleep 999")
+        self.configure("health.command=echo >>/runs; test ! -e /ending", "health.interval=1", "health.retries=1", "health.restart=true")
+        self.wait("healthy")
+        self.assertTrue(self.daemon.outcome("PUT", f"/1.0/instances/{self.name}/state", {"action": "stop", "timeout": 1})[1])
+        self.shell("touch /ending; : >/runs")
+        eventually(lambda: len(self.shell("cat /runs").stdout) >= 3, "more probes")
+        self.assertEqual((self.conditions()["health"], len(self.contexts("restarted"))), ("unhealthy", 1))
+
+    def test_a_reboot_without_the_daemon_has_a_start_period(self):
+        self.shell("touch /dev/up")
+        self.configure("health.command=test -e /dev/up", "health.retries=1", "health.start_period=999")
+        self.wait("healthy")
+        pid = self.pid()
+        self.daemon.stop(signal.SIGKILL)
+        os.kill(pid, signal.SIGTERM)  # BusyBox reboots
+        eventually(lambda: not os.path.exists(f"/proc/{pid}"), "the reboot")
+        self.daemon.start()
+        eventually(lambda: "Exit status 1" in self.conditions()["health_message"], "a probe")
+        self.assertEqual(self.conditions()["health"], "starting")
+
     def test_flapping_addresses_cannot_fill_the_log(self):
         self.shell("for round in $(seq 30); do for n in $(seq 40); do ip address add 192.0.2.$n/32 dev eth0; done; ip address flush dev eth0; done")
         self.assertIn(len(self.contexts("address-added")), range(1, 110))
