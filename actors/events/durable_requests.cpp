@@ -3,6 +3,7 @@
 #include "actors/events/durable_scope.hpp"
 #include "actors/events/shared_subscriptions.hpp"
 #include "actors/records/names.hpp"
+#include "messages/try.hpp"
 
 #include <caf/event_based_actor.hpp>
 
