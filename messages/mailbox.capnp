@@ -62,6 +62,7 @@ struct StepDone { more @0 :Batch; metadata @1 :List(Json.KeyValue) $Json.map; }
 struct OperationProgress { id @0 :Text; key @1 :Text; text @2 :Text; unit @3 :Text; done @4 :UInt64; total @5 :UInt64; }
 struct FinishOperation { id @0 :Text; succeeded @1 :Bool; error @2 :Error; metadata @3 :List(Json.KeyValue) $Json.map; }
 struct JobSteps { id @0 :Text; steps @1 :List(import "operation.capnp".Step); }
+struct AwaitOperation { id @0 :Text; }
 struct FindOperation { id @0 :Text; }
 struct CancelOperation { id @0 :Text; }
 struct OperationEnded { id @0 :Text; succeeded @1 :Bool; error @2 :Text; }

@@ -69,10 +69,9 @@ struct release_claim {
 };
 
 /// Answered with the record when the operation has ended (or at once); error not_found.
-struct await_operation {
-  using reply_type = message<schema::Operation>;
+struct await_operation : command<mail::AwaitOperation, message<schema::Operation>> {
   static constexpr auto patience = std::chrono::seconds::max();
-  std::string id;
+  explicit await_operation(const std::string& id) : command{[&](auto m) { m.setId(id); }} {}
 };
 /// Answered when the database has every operation whose start was acknowledged before. A list of operations asks first.
 struct await_listed {

@@ -392,7 +392,7 @@ caf::behavior operations(caf::event_based_actor* self, services& with) {
       [all](const operation_progress& progress) { pass_on_progress(all, progress); },
       [all](const claim_request& request) { return all->claims.take(request); },
       [all](const release_claim& gone) { all->claims.release(gone); },
-      [all](const await_operation& request) { return await(all, request.id); },
+      [all](const await_operation& request) { return await(all, text(request->getId())); },
       [self, all](await_listed) -> reply_promise<void> {
         auto promise = promise_of(self);
         all->starts.when_stored([promise] { promise.deliver(); });
