@@ -125,6 +125,7 @@ struct instance_data {
   step_promise halting;                    // a halt step that waits for the end
   std::shared_ptr<const header> halted_by; // whose step that is
   bool halt_forced = false;
+  bool halts_for_restart = false;
   bool boot_abandoned = false; // a forced stop came while it was starting
   std::string changed_by;      // the operation that began the last boot, freeze or thaw; empty: unknown
 

@@ -15,6 +15,7 @@
 #include "actors/messaging/readiness.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "backends/instance/lxc/proc_facts.hpp"
 #include "runtime/child.hpp"
 
 #include <algorithm>
@@ -98,6 +99,12 @@ void follow_end(const instance_ptr& me, bool unasked) {
   });
 }
 
+void adopt_running(const instance_ptr& me) {
+  recover_life(me, false);
+  observe_guest(me);
+  follow_conditions(me);
+}
+
 } // namespace
 
 void watch(const instance_ptr& me, boot_result& alive) {
@@ -150,6 +157,8 @@ void on_monitor_ended(const instance_ptr& me, uint64_t life) {
   set_gone_down(me, fenced);
   auto cause = settle_down(me, !unasked);
   auto action = me->halt_forced ? "instance-stopped" : "instance-shutdown";
+  // A restart commits at its end, which is after the transitions of the start.
+  if (std::exchange(me->halts_for_restart, false) && me->halting.pending()) record_state(me, "");
   if (unasked)
     record_exit(me, cause);
   else if (me->halting.pending())
@@ -183,6 +192,8 @@ void on_leader_ended(const instance_ptr& me, uint64_t life) {
       [me, life](found_ptr found) {
         if (life != me->life || !found || !*found) return;
         watch(me, **found);
+        bool is_same_init = (*found)->leader == me->status.read([](auto s) { return s.getLeader(); });
+        if (is_same_init && !me->observer) return adopt_running(me);
         move(me, trigger::started);
         me->status = status_now(me, found->get());
         if (me->halting.pending())
@@ -285,15 +296,12 @@ void restore(const instance_ptr& me, const status_record& recorded) {
       });
     }
     enter(me, state == instance_state::FROZEN ? instance_state::FROZEN : instance_state::RUNNING);
-    bool has_new_init = !alive.leader_pidfd && leader > 0 && leader != monitor;
+    // After a reboot, another process may have the pid of the former init.
+    bool may_have_rebooted = leader > 0 && leader != monitor && lxc::read_proc(leader).parent != monitor;
     watch(me, alive);
     borrow_again(me);
     me->live_is_restored = true;
-    recover_life(me, false);
-    has_new_init ? renew_conditions(me, expanded_config_of(*me)) : observe_guest(me);
-    follow_conditions(me);
-    if (has_new_init) store_conditions(me);
-    return;
+    return may_have_rebooted ? on_leader_ended(me, me->life) : adopt_running(me);
   }
   if (state == instance_state::STOPPED) return;
   borrow_again(me);

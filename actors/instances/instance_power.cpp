@@ -17,6 +17,7 @@
 #include "actors/messaging/pool_drivers.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/projects/device_conflicts.hpp"
+#include "actors/records/event_cause.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
@@ -75,7 +76,12 @@ void boot_failed(const instance_ptr& me, const boot_request& request, error why)
   if (!me->boot_abandoned && !request.arriving) {
     auto event = lifecycle_event(*request.head, "instance", me->name, "instance-start-failed", me->url(),
                                  {{"error", why.message}});
-    me->untold.push_back(changed(event, [&](auto e) { e.setOperation(request.operation); }));
+    auto ancestors = ancestors_of_parent(me->with.db.read(), *request.head);
+    if (!request.head->parent.empty()) ancestors.insert(ancestors.begin(), request.head->parent);
+    me->untold.push_back(changed(event, [&](schema::Event::Builder e) {
+      e.setOperation(request.operation);
+      if (!ancestors.empty()) fill(e.initAncestors(count(ancestors)), ancestors);
+    }));
   }
   if (std::exchange(me->boot_abandoned, false)) { // which is what a forced stop wanted
     me->halting.deliver(step_done{result_with(me, "")});
@@ -370,6 +376,7 @@ void halt(const instance_ptr& me, const step_act& step, step_promise promise) {
   me->halting = promise;
   me->halted_by = step.head;
   me->halt_forced = force;
+  me->halts_for_restart = step.arg("action") == "restart";
   auto timeout = std::strtoll(std::string{step.arg("timeout")}.c_str(), nullptr, 10);
   if (force) timeout = force_patience;
   if (timeout >= 0) send_later(me->self, bounded_wait(timeout), halt_timeout{me->life, force});

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "backends/instance/instance_driver.hpp"
+#include "backends/instance/lxc/proc_facts.hpp"
 #include "backends/storage/pool_volumes.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "persist/store.hpp"
@@ -144,6 +145,7 @@ struct fake_driver : no_driver {
   }
   outcome<std::optional<instance_found>> await_reboot(const std::string&) override {
     std::lock_guard lock{mutex};
+    if (running && lxc::read_proc(leader->pid()).alive()) return facts();
     if (!std::exchange(reboots, false)) return std::nullopt;
     leader = std::make_unique<idle_process>();
     return facts();

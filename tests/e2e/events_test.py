@@ -202,6 +202,13 @@ class Quiet(DaemonTest):
 
 
 class Instances(DaemonTest):
+    def test_the_transitions_of_a_restart_are_in_order(self):
+        name = self.daemon.launch("again")
+        self.daemon.lxc("restart", name, "--force")
+        history = self.daemon.get(f"/1.0/events/history?entity=instance/default/{name}")
+        self.assertEqual([e["metadata"]["context"]["to"] for e in history if action_of(e) == "instance-state-changed"],
+                         ["Starting", "Running", "Stopping", "Stopped", "Starting", "Running"])
+
     def test_every_transition_of_an_instance_is_an_event(self):
         name = self.daemon.launch("e1")
         self.daemon.lxc("pause", name)
@@ -211,7 +218,7 @@ class Instances(DaemonTest):
         moves = [e["metadata"]["context"] for e in history if action_of(e) == "instance-state-changed"]
         self.assertEqual([m["to"] for m in moves], ["Starting", "Running", "Freezing", "Frozen", "Thawed", "Running", "Stopping", "Stopped"])
         self.assertEqual([m["from"] for m in moves], ["Stopped"] + [m["to"] for m in moves[:-1]])
-        known = [action_of(e) for e in history if action_of(e) != "instance-state-changed"]
+        known = [action_of(e) for e in history if not action_of(e).startswith(("instance-state-changed", "instance-address-"))]
         self.assertEqual(known, ["instance-created", "instance-started", "instance-paused", "instance-resumed", "instance-stopped"])
 
 

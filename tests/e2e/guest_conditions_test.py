@@ -189,6 +189,9 @@ class Containers(Guest, RolesTest):
         self.daemon.start()
         eventually(lambda: "Exit status 1" in self.conditions()["health_message"], "a probe")
         self.assertEqual(self.conditions()["health"], "starting")
+        self.assertTrue(os.path.exists(f"/proc/{self.pid()}"))
+        self.assertEqual(len(self.contexts("restarted")), 1)
+        self.assertIn("root:", self.daemon.lxc("file", "pull", f"{self.name}/etc/passwd", "-").stdout)
 
     def test_flapping_addresses_cannot_fill_the_log(self):
         self.shell("for round in $(seq 30); do for n in $(seq 40); do ip address add 192.0.2.$n/32 dev eth0; done; ip address flush dev eth0; done")
