@@ -3,6 +3,7 @@
 #include "actors/records/event_subjects.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/record_changes.hpp"
+#include "runtime/base/text.hpp"
 #include "runtime/log.hpp"
 
 namespace troupe {
@@ -54,6 +55,16 @@ void add_deletion_events(const store& db, batch& change) try {
   change.events.insert(cause, added.begin(), added.end());
 } catch (const std::exception& broken) {
   log().error("Cannot add the events of deleted resources: {}", broken.what());
+}
+
+bool is_cascaded_deletion(const snapshot& records, schema::Event::Reader event) {
+  if (!view(event.getAction()).ends_with("-deleted") || event.hasChanges() || event.getOperation().size() == 0)
+    return false;
+  auto next = load<schema::Event>(records, table::events, event_key(event.getSeq() + 1));
+  auto is_top_level = has_word("instance-deleted storage-volume-deleted", view(event.getAction()));
+  return next && !is_top_level && next->read([&](schema::Event::Reader e) {
+    return view(e.getAction()).ends_with("-deleted") && e.getOperation() == event.getOperation();
+  });
 }
 
 } // namespace troupe

@@ -8,4 +8,7 @@ namespace troupe {
 /// instance. These come before that change's event, and have its requestor and operation. A damaged record is logged.
 void add_deletion_events(const store& db, batch& change);
 
+/// Whether add_deletion_events made this stored event for a part of another deleted resource.
+bool is_cascaded_deletion(const snapshot& records, schema::Event::Reader event);
+
 } // namespace troupe

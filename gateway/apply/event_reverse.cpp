@@ -4,6 +4,7 @@
 #include "actors/records/trash_records.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "actors/store/change_history.hpp"
+#include "actors/store/deletion_events.hpp"
 #include "gateway/apply/resource_actions.hpp"
 #include "gateway/apply/resource_trail.hpp"
 #include "messages/config_key.hpp"
@@ -186,6 +187,13 @@ outcome<planned_changes> revert_deletion(const revert_session& session, const re
   return planned_changes{{"create", of, reversed(changes), body}};
 }
 
+// It comes back with its parent, or not at all.
+outcome<planned_changes> revert_cascaded_deletion(const revert_session& session, const resource_ref& of) {
+  bool is_default_profile = of.type == "profile" && of.name() == "default";
+  if (TRY(session.find(is_default_profile ? resource_ref{of.type, of.project, of.path} : of))) return planned_changes{};
+  return irreversible("It was deleted with its parent, and has no history of its own; revert that deletion");
+}
+
 outcome<planned_changes> revert_rename(const revert_session& session, const resource_ref& of,
                                        schema::Event::Reader event) {
   auto changes = reversed(to_changes(event.getChanges()));
@@ -215,6 +223,7 @@ outcome<planned_changes> revert_event(const revert_session& session, const resou
   if (action.ends_with("-updated")) return revert_update(session, of, event, force);
   if (action.ends_with("-renamed")) return revert_rename(session, of, event);
   if (action.ends_with("-created") && is_resource_type(of.type)) return revert_creation(session, of, event, force);
+  if (is_cascaded_deletion(session.with.db.read(), event)) return revert_cascaded_deletion(session, of);
   if (action.ends_with("-deleted") && !action.ends_with("-file-deleted"))
     return revert_deletion(session, of, event, force);
   return irreversible("An event of the type " + std::string{action} + " cannot be reverted");

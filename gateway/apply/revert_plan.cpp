@@ -2,6 +2,7 @@
 
 #include "actors/events/subscription.hpp"
 #include "actors/records/names.hpp"
+#include "actors/store/deletion_events.hpp"
 #include "gateway/apply/applied_record.hpp"
 #include "gateway/apply/document.hpp"
 #include "gateway/apply/event_reverse.hpp"
@@ -80,6 +81,7 @@ private:
     auto of = subject_of_event(event);
     auto action = view(event.getAction()), verb = action.substr(action.rfind('-') + 1);
     if (std::ranges::count(document_lists(), of.type, &document_list::type) == 0) return {}; // an image, a trash entry
+    if (is_cascaded_deletion(session_.with.db.read(), event)) return {};
     if (!may_see_changes(session_.with.db, session_.head.who, event))
       return fail(fault::forbidden, "not authorized: the apply has changed a resource that you may not see");
     bool is_new = created_.contains(of.key()) || created_.contains(applied_key("", "/1.0/projects/" + of.project));

@@ -95,6 +95,8 @@ class Revert(DaemonTest):
         self.assertIn("parent", self.revert(self.last("network-zone-record-deleted")).stderr)
         must(self.daemon, "DELETE", zone)
         self.assertEqual(self.revert(deleted, "--force").returncode, 0)
+        self.assertIn("parent", self.revert(self.last("network-zone-record-deleted")).stderr)
+        self.assertEqual(self.daemon.get(f"{zone}/records"), [])
         must(self.daemon, "DELETE", zone)
 
     def test_events_in_other_projects(self):
