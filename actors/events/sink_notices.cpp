@@ -24,6 +24,13 @@ std::string context_text(const nlohmann::json& context) {
   return out;
 }
 
+std::string resources_text(const nlohmann::json& resources) {
+  std::string out;
+  for (const auto& urls : resources)
+    if (!urls.empty()) out += ' ' + urls.front().get<std::string>();
+  return out;
+}
+
 /// `messages`: of the warnings, by their IDs.
 std::string notice_of(const sink_record& record, const config_map& messages) {
   auto event = parse_json(record.data);
@@ -35,8 +42,8 @@ std::string notice_of(const sink_record& record, const config_map& messages) {
   if (type == "security")
     return "Security: " + shown.value("name", "") + '\n' + name + ": " + shown.value("description", "");
   if (type == "operation")
-    return "Operation: " + shown.value("status", "") + '\n' + shown.value("description", "") + where + " (" + name +
-           ") " + shown.value("err", "");
+    return "Operation: " + shown.value("status", "") + '\n' + shown.value("description", "") +
+           resources_text(shown["resources"]) + where + " (" + name + ") " + shown.value("err", "");
   if (shown["action"] == "warning-raised")
     return "Warning: " + shown["context"].value("type", "") + '\n' + shown["context"].value("entity_url", "") + ' ' +
            std::string{get(messages, name)};

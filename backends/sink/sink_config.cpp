@@ -49,7 +49,7 @@ outcome<void> check_sink_config(std::string_view type, const config_map& config)
     return fail(fault::invalid, "Invalid value for \"url\": it must be nats://HOST[:PORT] or tls://HOST[:PORT]");
   if (type == "syslog" && !url.empty() && !is_sink_url(url, {"udp", "tcp", "tls"}, false))
     return fail(fault::invalid, "Invalid value for \"url\": it must be udp://, tcp:// or tls:// with HOST[:PORT]");
-  if (type == "mail" && !is_sink_url(url, {"smtp", "smtps"}, false))
+  if (type == "mail" && !is_sink_url(url, {"smtp", "smtps"}, true))
     return fail(fault::invalid, "Invalid value for \"url\": it must be smtp://HOST[:PORT] or smtps://HOST[:PORT]");
   if (config.contains("client.cert") != config.contains("client.key"))
     return fail(fault::invalid, "A client certificate needs both client.cert and client.key");

@@ -54,6 +54,7 @@ class Mailbox:
         return {"gone@example.org": "550 User unknown", "later@example.org": "450 Greylisted"}.get(address, "250 OK")
 
     async def handle_DATA(self, server, session, envelope):
+        self.greeting = session.host_name
         if self.answer.startswith("250"):
             self.mails.append((envelope.rcpt_tos, email.message_from_bytes(envelope.content, policy=email.policy.default)))
         return self.answer
@@ -201,8 +202,9 @@ input(type="imtcp" address="127.0.0.1" port="{port}")
         self.sink("mail", f"url=smtp://127.0.0.1:{port}", "from=troupe@example.org", "to=a@example.org", *CREATED)
         self.assertIn("starttls=false", self.daemon.troupe("sink", "test", "it", check=False).stderr)
         self.assertIn("mail address", self.daemon.troupe("sink", "set", "it", "to=a@example.org\nBcc: c@example.org", check=False).stderr)
-        self.daemon.troupe("sink", "set", "it", "starttls=false")
+        self.daemon.troupe("sink", "set", "it", "starttls=false", f"url=smtp://127.0.0.1:{port}/host.example.org")
         self.daemon.troupe("sink", "test", "it")
+        self.assertEqual(box.greeting, "host.example.org")
         self.assertEqual([mail["Subject"].split(": ")[1] for _, mail in box.mails], ["Sink tested"])
 
     def test_a_closed_mailbox_does_not_hold_up_the_others(self):
@@ -223,6 +225,13 @@ input(type="imtcp" address="127.0.0.1" port="{port}")
         self.addCleanup(nats.stop)
         self.sink("nats", f"url=TLS://localhost:{nats.port}", *CREATED)
         self.assertIn("Secure Connection not available", self.daemon.troupe("sink", "test", "it", check=False).stderr)
+
+    def test_the_notice_of_an_operation_names_its_resource(self):
+        web, name = self.web(), self.daemon.name("named")
+        self.sink("chat", web.key, "group.wait=0", "--filter", "default.operation.*.success")
+        self.daemon.troupe("create", name, "--empty")
+        self.addCleanup(self.daemon.delete, name)
+        self.assertIn(f"/1.0/instances/{name}", json.loads(eventually(lambda: web.taken, "the message")[0].body)["text"])
 
     def test_a_storm_is_one_chat_message(self):
         web = self.web()

@@ -120,7 +120,7 @@ private:
                                  static_cast<int>(record.data.size()));
     into.reset(made);
     auto id = record.id; // its number stays at the end
-    if (!record.log.empty()) id.insert(id.find(':') + 1, record.log + '/');
+    if (jetstream_ && !record.log.empty()) id.insert(id.find(':') + 1, record.log + '/');
     if (status == NATS_OK) status = natsMsgHeader_Set(made, "Nats-Msg-Id", id.c_str());
     return status;
   }
