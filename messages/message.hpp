@@ -37,6 +37,9 @@ public:
     return message{kj::mv(copy)};
   }
 
+  /// Without a copy. `flat` can be an alias that keeps a block of many messages alive.
+  explicit message(std::shared_ptr<const words> flat) : words_{std::move(flat)} {}
+
   /// The reader lives for this call only: a shared one would use up its traversal budget, and race.
   template <class Use>
   auto read(Use&& use) const {

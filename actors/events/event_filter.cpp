@@ -20,7 +20,7 @@ constexpr schema::Event::Type all_types[] = {schema::Event::Type::LIFECYCLE, sch
                                              schema::Event::Type::LOGGING, schema::Event::Type::SECURITY};
 constexpr std::string_view level_names[] = {"debug", "info", "warning", "error"};
 
-bool is_plain(char c) { return c > ' ' && c < 0x7f && std::string_view{".*>%"}.find(c) == std::string_view::npos; }
+bool is_plain(char c) { return c > ' ' && c < 0x7f && c != '.' && c != '*' && c != '>' && c != '%'; }
 
 std::string_view verb_of(std::string_view action, std::string_view kind) {
   bool prefixed = action.size() > kind.size() + 1 && action.starts_with(kind) && action[kind.size()] == '-';
@@ -40,7 +40,8 @@ bool is_part(std::string_view part) {
 
 std::string subject_part(std::string_view word) {
   static constexpr char digits[] = "0123456789ABCDEF";
-  if (!word.empty() && std::all_of(word.begin(), word.end(), is_plain)) return std::string{word};
+  if (!word.empty() && std::all_of(word.begin(), word.end(), [](char c) { return is_plain(c); }))
+    return std::string{word};
   std::string out;
   for (char c : word) {
     if (is_plain(c)) {

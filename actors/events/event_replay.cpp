@@ -3,11 +3,36 @@
 #include "actors/events/event_history.hpp"
 #include "actors/events/watched_records.hpp"
 
+#include <deque>
+
 namespace troupe {
 namespace {
 
 constexpr size_t portion_bytes_max = 1 << 20;
 constexpr size_t looked_at_max = 20'000; // so that a filter that matches little does not hold a thread, or its view
+
+/// Copies events into shared blocks. Another thread frees them, and would contend for malloc's lock with each event.
+class event_blocks {
+public:
+  message<schema::Event> copy(std::string_view bytes) {
+    auto size = bytes.size() / sizeof(capnp::word);
+    if (size > block_words / 8) return message<schema::Event>::from_bytes(bytes);
+    if (!last_ || last_->used + size > block_words) last_ = std::make_shared<block>();
+    auto* start = last_->words.begin() + std::exchange(last_->used, last_->used + size);
+    std::memcpy(start, bytes.data(), size * sizeof(capnp::word));
+    const auto& part = last_->parts.emplace_back(start, size, kj::NullArrayDisposer::instance);
+    return message<schema::Event>{std::shared_ptr<const kj::Array<capnp::word>>{last_, &part}};
+  }
+
+private:
+  static constexpr size_t block_words = 4096;
+  struct block {
+    kj::Array<capnp::word> words = kj::heapArray<capnp::word>(block_words);
+    size_t used = 0;
+    std::deque<kj::Array<capnp::word>> parts;
+  };
+  std::shared_ptr<block> last_;
+};
 
 void add_gap(replay_portion& into, const snapshot& records, uint64_t to) {
   into.position.skip_to(records, to);
@@ -20,6 +45,8 @@ void add_gap(replay_portion& into, const snapshot& records, uint64_t to) {
 replay_portion replay(const snapshot& from, uint64_t next, const event_matcher& wanted, size_t count_max,
                       position_tracker position) {
   replay_portion out{{}, next, std::move(position)};
+  out.found.reserve(std::min(count_max, looked_at_max));
+  event_blocks blocks;
   size_t bytes = 0, looked_at = 0;
   bool all = true, all_match = wanted.everything();
   from.scan_from(table::events, event_key(next), [&](std::string_view key, std::string_view value) {
@@ -31,7 +58,8 @@ replay_portion replay(const snapshot& from, uint64_t next, const event_matcher& 
       if (out.found.size() == count_max) return all = false;
     }
     out.next = seq + 1;
-    auto event = message<schema::Event>::from_bytes(value);
+    // With a filter, one match could keep a block of other events alive.
+    auto event = all_match ? blocks.copy(value) : message<schema::Event>::from_bytes(value);
     if (!event.read([&](schema::Event::Reader e) {
           return out.position.pass(seq, e.getOrigin(), e.getNumber()) && (all_match || wanted.matches(facts_of(e)));
         }))

@@ -3,6 +3,7 @@
 #include "actors/events/durable_scope.hpp"
 #include "actors/events/event_replay.hpp"
 #include "gateway/bus/ask.hpp"
+#include "gateway/bus/delivery_pacer.hpp"
 #include "gateway/bus/mailbox.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/visible_operation.hpp"
@@ -10,6 +11,7 @@
 #include "gateway/views/event_types.hpp"
 #include "gateway/views/watch_rows.hpp"
 #include "messages/event_catalog.hpp"
+#include "runtime/memory.hpp"
 
 #include <algorithm>
 #include <variant>
@@ -19,6 +21,8 @@ namespace {
 
 constexpr uint32_t credits_max = 1 << 16; // of one grant
 constexpr uint32_t history_shown = 100, history_max = 10'000;
+constexpr size_t call_bytes = 100 << 10; // fits the socket's buffer, and malloc needs no mmap for it
+constexpr size_t delivery_overhead = 128;
 
 // What the events actor has delivered and the bus thread has not yet fetched; never more than the client's credits.
 using news = std::variant<delivery, error>; // an error is the end
@@ -76,13 +80,16 @@ void fill_durable(bus::EventStream::Durable::Builder out, const durable_facts& f
 // The client's end; with it the subscription goes.
 class subscriber final : public bus::Subscription::Server {
 public:
-  subscriber(const place& at, subscription_ptr from, std::shared_ptr<inbox> in, bus::EventSink::Client to)
-      : engaged_{at.of->doings}, from_{std::move(from)}, in_{std::move(in)}, to_{kj::mv(to)}, task_{follow()} {}
+  subscriber(const place& at, subscription_ptr from, std::shared_ptr<inbox> in, bus::EventSink::Client to,
+             uint32_t credits)
+      : engaged_{at.of->doings}, from_{std::move(from)}, in_{std::move(in)}, to_{kj::mv(to)},
+        timer_{at.of->io.provider->getTimer()}, credits_{credits}, task_{follow()} {}
 
   kj::Promise<void> grant(GrantContext context) override {
     auto credits = context.getParams().getCredits();
     if (credits > credits_max) refuse(fault::too_large, "More than 65,536 credits at once");
     from_->grant(credits);
+    credits_ += credits;
     return kj::READY_NOW;
   }
   kj::Promise<void> acknowledge(AcknowledgeContext context) override {
@@ -113,34 +120,69 @@ private:
     });
   }
 
+  std::chrono::milliseconds now() const {
+    return std::chrono::milliseconds{(timer_.now() - kj::origin<kj::TimePoint>()) / kj::MILLISECONDS};
+  }
+
   kj::Promise<void> run() {
-    return in_->filled().then([this]() -> kj::Promise<void> {
-      auto got = in_->take();
-      auto at = std::find_if(got.begin(), got.end(), [](auto& one) { return std::holds_alternative<error>(one); });
-      auto end = at == got.end() ? std::nullopt : std::optional{std::get<error>(*at)};
-      got.erase(at, got.end()); // what a reader of the disk still brought
-      auto sent = send(got);
-      if (!end) return sent.then([this] { return run(); });
-      return sent.then([this, why = *end] {
-        auto request = to_.endedRequest();
-        request.setReason(std::string{to_string(why.code)} + ": " + why.message);
-        return request.send().ignoreResult();
+    return in_->filled().then([this, idle_since = now()] {
+      constexpr size_t long_backlog = 512;
+      constexpr int64_t worth_waiting_for = 64;
+      static thread_local delivery_pacer::load load;
+      unsent_ = in_->take();
+      auto delay = pacer_.delay(load, now(), now() - idle_since);
+      if (unsent_.size() >= long_backlog) heap_.emplace();
+      if (heap_ || delay.count() == 0 || credits_ < std::ssize(unsent_) + worth_waiting_for)
+        return send_after(kj::READY_NOW);
+      return timer_.afterDelay(delay.count() * kj::MILLISECONDS).then([this] {
+        for (auto& one : in_->take()) unsent_.push_back(std::move(one));
+        return send_after(kj::READY_NOW);
       });
     });
   }
 
-  kj::Promise<void> send(const std::deque<news>& deliveries) {
-    if (deliveries.empty()) return kj::READY_NOW;
-    auto request = to_.deliverRequest();
-    auto list = request.initDeliveries(static_cast<unsigned>(deliveries.size()));
-    for (unsigned i = 0; i < deliveries.size(); ++i) fill_delivery(list[i], std::get<delivery>(deliveries[i]));
-    return request.send().ignoreResult();
+  // The client gets one call at a time. The next one is built while it reads.
+  kj::Promise<void> send_after(kj::Promise<void> last_call) {
+    if (const auto* why = std::get_if<error>(&unsent_.front()))
+      return last_call.then([this, why] {
+        auto request = to_.endedRequest();
+        request.setReason(std::string{to_string(why->code)} + ": " + why->message);
+        return request.send().ignoreResult();
+      });
+    return last_call.then([this, request = next_call()]() mutable {
+      auto sent = request.send().ignoreResult();
+      if (unsent_.empty() && heap_) unsent_ = in_->take();
+      if (unsent_.empty()) {
+        heap_.reset();
+        return sent.then([this] { return run(); });
+      }
+      auto written = timer_.afterDelay(0 * kj::SECONDS);
+      return written.then([this, sent = kj::mv(sent)]() mutable { return send_after(kj::mv(sent)); });
+    });
+  }
+
+  capnp::Request<bus::EventSink::DeliverParams, bus::EventSink::DeliverResults> next_call() {
+    size_t bytes = 0, taken = 0;
+    while (taken < unsent_.size() && bytes < call_bytes && std::holds_alternative<delivery>(unsent_[taken]))
+      bytes += std::get<delivery>(unsent_[taken++]).event.bytes().size() + delivery_overhead;
+    credits_ -= static_cast<int64_t>(taken);
+    auto request = to_.deliverRequest(capnp::MessageSize{bytes / sizeof(capnp::word), 0});
+    for (auto out : request.initDeliveries(taken)) {
+      fill_delivery(out, std::get<delivery>(unsent_.front()));
+      unsent_.pop_front();
+    }
+    return request;
   }
 
   std::optional<activity::engagement> engaged_; // until its end
   subscription_ptr from_;
   std::shared_ptr<inbox> in_;
   bus::EventSink::Client to_;
+  kj::Timer& timer_;
+  int64_t credits_; // that no call has used yet. A worker has none
+  std::deque<news> unsent_;
+  delivery_pacer pacer_;
+  std::optional<streaming_heap> heap_; // while it works off a long backlog
   kj::Promise<void> task_;
 };
 
@@ -150,14 +192,15 @@ kj::Promise<bus::Subscription::Client> open(const call_ptr& c, open_subscription
   auto in = std::make_shared<inbox>();
   request.head = c->at.head;
   request.deliver = [&db = c->with().db, in, head = c->at.head](delivery one) {
-    if (one.what == delivery::kind::event) one.event = as_seen_by(db, head->who, one.event);
+    if (one.what == delivery::kind::event && head->who.level != trust::full)
+      one.event = as_seen_by(db, head->who, one.event);
     in->put(std::move(one));
   };
   request.ended = [in](const error& why) { in->put(why); };
   return ask<subscription_ptr>(c->at, role::events, std::move(request))
       .then([at = c->at, in, credits, to](subscription_ptr&& made) mutable -> bus::Subscription::Client {
         made->grant(credits);
-        return kj::heap<subscriber>(at, std::move(made), in, kj::mv(to));
+        return kj::heap<subscriber>(at, std::move(made), in, kj::mv(to), credits);
       });
 }
 

@@ -52,7 +52,8 @@ kj::Promise<void> read_bus(kj::AsyncIoStream& stream, progress& of, bool replays
   auto reader = kj::heap<bus_reader>(of);
   auto& subscription = reader->subscription;
   if (replays) request.initStart().setBeginning();
-  request.initFilter().setTypes({"lifecycle", "operation"});
+  request.initFilter().setSubjects({">"});
+  if (!replays) request.getFilter().setTypes({"lifecycle", "operation"}); // log lines are not stored
   request.setCredits(bus_reader::window);
   request.setTo(kj::mv(reader));
   auto sent = request.send();
