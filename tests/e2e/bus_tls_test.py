@@ -220,8 +220,7 @@ class BusTlsTest(DaemonTest):
         for method, arguments in (("warnings", {}), ("sinks", {}), ("createSink", {"name": "x", "type": "file"}), ("auth.certificates.invite", {"name": "x"}),
                                   ("auth.certificates.create", {"name": "x", "certificate": a.base64}), ("updateServer", {"config": [{"key": "core.https_address", "value": ""}]}), ("sessions", {}),
                                   ("createProject", {"name": "x"}), ("project(tb).update", {"body": {"config": {"restricted": "false"}}}),
-                                  ("project(tb).delete", {}), ("project(tb).rename", {"name": "x"}), ("project(tb).events.durables", {}),
-                                  ("project(tb).events.deleteDurable", {"name": "x"}), ("project(tb).networks.create", {"name": "x"}),
+                                  ("project(tb).delete", {}), ("project(tb).rename", {"name": "x"}), ("project(tb).networks.create", {"name": "x"}),
                                   ("project(tb).pools.create", {"name": "x"}), ("project(tb).pools.get(default).delete", {}),
                                   (f"project(tb).networks.get({self.daemon.bridge}).delete", {}),
                                   ("project(tb).profiles.create", {"name": "x"}), ("project(tb).profiles.get(default).delete", {}),
@@ -232,9 +231,11 @@ class BusTlsTest(DaemonTest):
 
     def test_the_events_of_others_are_not_told(self):
         got = json.loads(run(PROBE, self.target(self.tenants["tb"]), "scopes", "tb", "ta").stdout)
-        for subject in ("ta.>", "_.>", "durable"):
+        for subject in ("ta.>", "_.>"):
             self.assertIn("forbidden", got[subject], subject)
-        self.assertEqual(got["own"], "")
+        self.assertEqual((got["own"], got["durable"]), ("", ""))
+        self.assertIn("forever", self.bus(self.tenants["tb"], "project(tb).events.durables"))
+        self.assertNotIn("forever", self.bus(self.tenants["ta"], "project(ta).events.durables"))
 
     def test_operations_are_listed_and_followed_by_who_may_see_them(self):
         one = {"entity_type": "instance", "url": "/1.0/instances/theirs?project=tb", "entitlement": "can_view"}

@@ -17,6 +17,8 @@ PROVED = INTERCEPTED | {"snapshots.expiry", "snapshots.pattern", "snapshots.sche
           "snapshots.keep.weekly", "snapshots.keep.monthly", "security.devlxd", "security.devlxd.images",
           "placement.group", "placement.members", "placement.members.rigor", "cluster.rebalance",  # by cluster_placement_test.py
           "backups.exclude", "backups.hook.before", "backups.hook.after",  # by backup_restore_test.py
+          "health.command", "health.http", "health.tcp", "health.interval", "health.timeout", "health.retries", "health.start_period",
+          "health.restart",  # by guest_conditions_test.py
           "raw.apparmor"}  # by apparmor_test.py
 
 RLIMITS = {  # key: (value, /proc/PID/limits row, soft and hard as it shows them)

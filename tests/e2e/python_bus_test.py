@@ -199,7 +199,7 @@ class Calls(DaemonTest):
     def test_the_example_of_the_page_runs_from_the_installed_package(self):
         name = self.daemon.name("page")
         text = on_this_host(examples_of("reference/bus-languages.md", "python")[0], **{'"c1"': f'"{name}"'})
-        done = run(sys.executable, "-c", text, env={**install(self.daemon.home / "root"), "TROUPE_DIR": str(self.daemon.dir)})
+        done = run(sys.executable, "-c", text, env={**install(self.daemon.home / "root"), "PWD": os.getcwd(), "TROUPE_DIR": str(self.daemon.dir)})
         self.assertEqual((done.stdout.split(), done.stderr), (["True", "Running", name, "instance-started"], ""))
 
 

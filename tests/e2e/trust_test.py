@@ -249,7 +249,7 @@ class TrustTest(HttpsTest):
         self.trust(me, restricted=True, projects=["default"])
         upgrade = {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="}
         follow = lambda query: self.call("GET", f"/1.0/events?{query}", None, me, upgrade)[0]
-        for query in ("filter=_.%3E", "filter=%3E", "filter=*.instance.%3E", "durable=x"):
+        for query in ("filter=_.%3E", "filter=%3E", "filter=*.instance.%3E", "durable=x&filter=%3E"):
             self.assertEqual(follow(query), 403, query)
         self.assertEqual(self.call("GET", f"/1.0/events/history?entity=certificate//{me.fingerprint}", None, me)[0], 404)
         status, envelope = self.daemon.request("POST", "/1.0/certificates", {"token": True, "name": "secret", "type": "client"})

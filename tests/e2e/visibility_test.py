@@ -170,6 +170,7 @@ class Visibility(DaemonTest):
         cls.must("PATCH", "/1.0/network-zones/one", {"config": {"peers.ns.key": TSIG_KEY}})
         cls.sinks = {"one": ("webhook", {"header.Authorization": "zzsecretheader"}), "nats": ("nats", {"user": "user", "password": "zzsecretnats"}),
                      "token": ("nats", {"token": "zzsecretnatstoken"}), "loki": ("loki", {"user": "user", "password": "zzsecretsink", "header.X-Key": "zzsecretheader"})}
+        cls.sinks["signed"] = "webhook", {"url": f"https://{cls.nowhere}", "secret": "whsec_" + "zzsecret" * 4, "client.cert": ovn.crt.read_text(), "client.key": ovn.key.read_text()}
         for name, (kind, config) in cls.sinks.items():
             cls.create("/1.0/sinks", name, type=kind, config={"url": f"{'nats' if kind == 'nats' else 'http'}://{cls.nowhere}", **config})
         cls.create("/1.0/backup-jobs", "one", config={"repository": str(cls.daemon.home / "repository"), "password": "zzsecretjob", "projects": HIDDEN})
@@ -269,7 +270,7 @@ class Visibility(DaemonTest):
     def test_event_streams(self):
         def walk(caller, project):
             for scope in (f"project={project}", f"project={HIDDEN}", "all-projects=true", "filter=*.>", "filter=_.>"):
-                for start in ("since=beginning", "snapshot=1"):
+                for start in ("since=beginning", "snapshot=1", "watch=1"):
                     yield self.rest(caller).follow(f"{scope}&{start}&changes=1")
         self.check(walk, "project instance running volume profile zone value", 4)
 
@@ -314,6 +315,11 @@ class Visibility(DaemonTest):
             "Bucket.keys": [{}], "Images.get": each("fingerprint", names["images"]), "Files.view": [{"path": "/"}], "Files.read": [{"path": "/file"}],
             "Identities.get": each("id", names["certificates"], method="tls"), "Certificates.get": each("fingerprint", names["certificates"]),
             "EventStream.history": [{"kind": kind, "name": name} for kind, name in entities],
+            "EventStream.watch": each("subjects", ([], ["*.>"]), credits=10000),
+            "EventStream.search": each("filter", each("subjects", ([], ["*.>"])), limit=10000),
+            "Bus.listAll": each("collection", ("instances", "images", "profiles", "storage-volumes", "operations", "networks", "network-zones")),
+            "Bus.figures": each("instances", [[f"{HIDDEN}/{name}" for name in ("one", self.running)]]),
+            "Project.imageCatalog": [{"server": f"https://{self.nowhere}", "protocol": "simplestreams"}],
             "EventStream.subscribe": [{"filter": {"subjects": subjects}, "start": start, "credits": 10000}
                                       for subjects in ([], ["*.>"]) for start in ({"beginning": None}, {"snapshot": True})]}
 

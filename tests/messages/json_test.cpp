@@ -147,8 +147,8 @@ TEST_CASE("Requests about instances have LXD's fields") {
 
 TEST_CASE("The state of an instance has LXD's fields at every level") {
   using state = schema::InstanceState;
-  // "accelerator" and "started_at" are Troupe's own.
-  check_names<state>({"status", "status_code", "disk", "memory", "network", "pid", "processes", "cpu"},
+  // "conditions", "accelerator" and "started_at" are Troupe's own.
+  check_names<state>({"status", "status_code", "disk", "memory", "network", "pid", "processes", "cpu", "conditions"},
                      {"accelerator", "started_at"});
   check_names<state::Disk::Usage>({"usage"});
   check_names<state::Memory>({"usage", "usage_peak", "swap_usage", "swap_usage_peak"});

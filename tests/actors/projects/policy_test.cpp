@@ -47,6 +47,8 @@ std::string telling_value(const config_key& row) {
                                                                {&forms::idmap, "both 1000 1000"},
                                                                {&forms::user_key, "root:gh:me"}};
   if (!row.choices.empty()) return std::string{row.choices.substr(row.choices.rfind(' ') + 1)};
+  if (row.key == "health.http") return "http://localhost/";
+  if (row.key.starts_with("health.") && !values.contains(row.form)) return "7";
   if (row.key == "limits.memory.hotplug") return "true";
   if (row.form == &forms::boolean && row.fallback == "true") return "false";
   auto value = values.contains(row.form) ? values.at(row.form) : "x"; // the other forms are names

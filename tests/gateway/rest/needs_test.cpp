@@ -9,9 +9,9 @@ using namespace troupe;
 
 // Whoever adds a route decides here what a group's permission opens; what stays closed is named.
 TEST_CASE("every route is open to who has some right, but for these") {
-  const std::set<std::string> closed{"/internal/cluster",         "/internal/recover",  "/1.0/sinks",
-                                     "/1.0/events/subscriptions", "/1.0/backup-jobs",   "/1.0/replication-jobs",
-                                     "/1.0/replica-reports",      "/internal/takeover", "/internal/ready"};
+  const std::set<std::string> closed{"/internal/cluster",  "/internal/recover",     "/1.0/sinks",
+                                     "/1.0/backup-jobs",   "/1.0/replication-jobs", "/1.0/replica-reports",
+                                     "/internal/takeover", "/internal/ready"};
   for (auto& row : routes()) {
     if (row.who == access::open) continue;
     CAPTURE(row.method, row.pattern);

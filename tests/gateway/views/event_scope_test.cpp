@@ -25,13 +25,12 @@ TEST_CASE("a star in the place of the project is for who may follow the server's
   CHECK(may(viewer, "p.>"));
   CHECK_FALSE(may(viewer, "_.>"));
   CHECK(may(guard, "_.>"));
-  for (auto subject : {"*.>", "*.certificate.>", "*.*.*.refused"}) {
+  for (auto subject : {">", "*.>", "*.certificate.>", "*.*.*.refused"}) {
     CAPTURE(subject);
     CHECK_FALSE(may(viewer, subject));
     CHECK_FALSE(may(guard, subject));
     CHECK(may(both, subject));
   }
-  CHECK_FALSE(may(both, ">")); // of which nobody says what it is
 }
 
 TEST_CASE("a restricted client sees the changes of its own networks, but not those of the host") {
