@@ -31,7 +31,7 @@ void event_reader::send(delivery what, const origin& log) {
   if (what.what != delivery::kind::snapshot) told_ = std::max(told_, what.at.seq);
   --credits_;
   idle_ = false;
-  deliver_(std::move(what));
+  deliver_(what);
 }
 
 bool event_reader::tell_rows(const origin& log) {

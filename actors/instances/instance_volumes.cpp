@@ -183,9 +183,14 @@ void release_unused_ceph_disks(caf::event_based_actor* self, services& with, std
 void borrow_again(const instance_ptr& me) {
   auto spec = me->spec();
   if (!spec) return;
-  auto keep = [me, life = me->life](const outcome<reacquired>& result) {
+  // The monitor stays the same across a reboot, and so do the volumes.
+  auto monitor_now = [me] {
+    return me->status.read([](auto s) { return std::pair{s.getMonitor(), s.getMonitorStart()}; });
+  };
+  auto keep = [me, monitor_now, life = me->life, monitor = monitor_now()](const outcome<reacquired>& result) {
     if (!result) return log().error("Instance {}: {}", me->id(), result.error().message);
-    if (life == me->life && me->now != instance_state::STOPPED) keep_reacquired(me, *result);
+    bool is_same_run = life == me->life || (monitor.first > 0 && monitor == monitor_now());
+    if (is_same_run && me->now != instance_state::STOPPED) keep_reacquired(me, *result);
   };
   auto disks = me->live.devices;
   std::erase_if(disks,

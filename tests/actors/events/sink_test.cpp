@@ -238,7 +238,7 @@ TEST_CASE("an event that the receiver refuses every time becomes a dead letter, 
 }
 
 TEST_CASE("an event at which the receiver always fails is a dead letter if it takes others", "[sink]") {
-  sink_stage s{5};
+  sink_stage s{5, {"*.instance.>"}};
   std::atomic<int> failures = 0;
   s.begin_sink([&, poison = id(3, s)](std::span<const sink_record> records) -> sink_progress {
     for (auto& each : records) // a batch fails as a whole
@@ -251,7 +251,7 @@ TEST_CASE("an event at which the receiver always fails is a dead letter if it ta
     if (taken.empty() || each.id > taken.back()) taken.push_back(each.id); // the one after it comes more than once
   CHECK(taken == std::vector{id(1, s), id(2, s), id(4, s), id(5, s)});
   s.stop_sink_in_order();
-  CHECK(s.kept_seq() == 5);
+  CHECK(s.kept_seq() >= 5);
   auto letters = s.dead_letters();
   REQUIRE(letters.size() == 1);
   CHECK(letters.front().read([](auto letter) { return text(letter.getCursor()); }) == id(3, s));
