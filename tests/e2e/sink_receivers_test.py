@@ -228,10 +228,10 @@ input(type="imtcp" address="127.0.0.1" port="{port}")
 
     def test_the_notice_of_an_operation_names_its_resource(self):
         web, name = self.web(), self.daemon.name("named")
-        self.sink("chat", web.key, "group.wait=0", "--filter", "default.operation.*.success")
+        self.sink("chat", web.key, "group.wait=0", "group.interval=0", "--filter", "default.operation.*.success")
         self.daemon.troupe("create", name, "--empty")
         self.addCleanup(self.daemon.delete, name)
-        self.assertIn(f"/1.0/instances/{name}", json.loads(eventually(lambda: web.taken, "the message")[0].body)["text"])
+        eventually(lambda: any(f"/1.0/instances/{name}" in json.loads(one.body)["text"] for one in web.taken), "the message")
 
     def test_a_storm_is_one_chat_message(self):
         web = self.web()

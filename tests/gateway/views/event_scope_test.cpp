@@ -2,6 +2,7 @@
 #include "tests/support/catch.hpp"
 
 #include "messages/rights.hpp"
+#include "tests/persist/store_fixture.hpp"
 
 using namespace troupe;
 
@@ -34,13 +35,15 @@ TEST_CASE("a star in the place of the project is for who may follow the server's
 }
 
 TEST_CASE("a restricted client sees the changes of its own networks, but not those of the host") {
+  test::scratch_folder home;
+  auto db = test::open_store(home.path);
   principal tenant{"shop", "tls", "127.0.0.1:1", ~0U, trust::restricted, {"shop", "default"}};
   auto sees = [&](const char* project) {
     auto event = message<schema::Event>::make([&](schema::Event::Builder e) {
       e.setProject(project);
       e.setSource("/1.0/networks/net");
     });
-    return event.read([&](auto e) { return may_see_changes(tenant, e); });
+    return event.read([&](auto e) { return may_see_changes(*db, tenant, e); });
   };
   CHECK(sees("shop"));
   CHECK_FALSE(sees("bank"));
