@@ -8,6 +8,8 @@
 #include "messages/percent.hpp"
 #include "runtime/base/text.hpp"
 
+#include <nlohmann/json.hpp>
+
 namespace troupe {
 namespace {
 

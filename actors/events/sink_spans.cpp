@@ -6,6 +6,8 @@
 #include "messages/time.hpp"
 #include "runtime/base/sha256.hpp"
 
+#include <nlohmann/json.hpp>
+
 namespace troupe {
 namespace {
 

@@ -10,6 +10,8 @@
 #include "runtime/base/text.hpp"
 #include "runtime/log.hpp"
 
+#include <nlohmann/json.hpp>
+
 namespace troupe {
 namespace {
 

@@ -5,6 +5,8 @@
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/cluster_view.hpp"
 
+#include <caf/event_based_actor.hpp>
+
 namespace troupe {
 namespace {
 

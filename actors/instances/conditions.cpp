@@ -10,6 +10,7 @@
 #include "messages/json_text.hpp"
 #include "runtime/base/sha256.hpp"
 
+#include <nlohmann/json.hpp>
 #include <sys/wait.h>
 
 namespace troupe {

@@ -4,10 +4,13 @@
 #include "actors/instances/conditions.hpp"
 #include "actors/instances/instance_adapt.hpp"
 #include "actors/instances/machine_links.hpp"
+#include "actors/messaging/warnings.hpp"
 #include "backends/instance/instance_driver.hpp"
 #include "net/cidr.hpp"
 #include "runtime/keyed_work.hpp"
 #include "runtime/loop.hpp"
+
+#include <caf/event_based_actor.hpp>
 
 namespace troupe {
 

@@ -8,6 +8,7 @@
 #include "runtime/base/text.hpp"
 #include "runtime/keyed_work.hpp"
 
+#include <caf/event_based_actor.hpp>
 #include <csignal>
 #include <fcntl.h>
 #include <poll.h>

@@ -7,6 +7,7 @@
 #include "runtime/log.hpp"
 
 #include <caf/event_based_actor.hpp>
+#include <nlohmann/json.hpp>
 
 namespace troupe {
 

@@ -9,6 +9,7 @@
 #include "messages/time.hpp"
 #include "runtime/log.hpp"
 
+#include <nlohmann/json.hpp>
 #include <utility>
 
 namespace troupe {

@@ -8,6 +8,7 @@
 #include "gateway/views/id_view.hpp"
 #include "messages/config_key.hpp"
 #include "messages/traceparent.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/sha256.hpp"
 
 namespace troupe::on_bus {

@@ -4,6 +4,7 @@
 #include "gateway/views/event_scope.hpp"
 #include "messages/json.hpp"
 #include "messages/json_text.hpp"
+#include "messages/try.hpp"
 
 #include <array>
 #include <mutex>

@@ -14,6 +14,7 @@
 #include "messages/event_catalog.hpp"
 #include "messages/json_text.hpp"
 #include "messages/time.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 #include "runtime/keyed_work.hpp"

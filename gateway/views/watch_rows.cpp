@@ -25,6 +25,7 @@
 #include "messages/json.hpp"
 #include "messages/json_text.hpp"
 #include "messages/suggestion.hpp"
+#include "messages/volume_snapshot.capnp.h"
 #include "messages/warning.capnp.h"
 #include "runtime/base/text.hpp"
 
