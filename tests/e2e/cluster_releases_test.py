@@ -55,8 +55,9 @@ class TwoReleases(ClusterTest):
             self.refused(first, "network", "acl", "create", "web", saying="upgrade m3 first")
             self.refused(first, "network", "set", first.bridge, "ipv4.routes=192.0.2.0/24", saying="upgrade m3 first")
             self.assertNotIn("192.0.2.0", first.host.run("ip", "route").stdout)
-        self.assertIn("newer release", first.outcome("DELETE", f"/1.0/instances/{name}?trash=true")[1])
-        self.assertIn("upgrade", first.outcome("GET", "/1.0/ids")[1])
+        if not OLDER or "troupe_ids" not in others[1].get("/1.0")["api_extensions"]:
+            self.assertIn("newer release", first.outcome("DELETE", f"/1.0/instances/{name}?trash=true")[1])
+            self.assertIn("upgrade", first.outcome("GET", "/1.0/ids")[1])
         start_as(others[1], older=False)
         eventually(lambda: new_key() == "", "the feature")
         eventually(lambda: all(one.outcome("GET", "/1.0/ids")[0] == 200 for one in self.cluster), "the IDs")
