@@ -4,6 +4,7 @@
 #include "actors/config/health_probes.hpp"
 #include "actors/instances/conditions.hpp"
 #include "actors/instances/instance_adapt.hpp"
+#include "actors/operations/operation_record.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/keyed_work.hpp"
