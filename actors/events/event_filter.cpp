@@ -134,10 +134,12 @@ outcome<event_matcher> event_matcher::parse(const event_filter& filter) {
   return out;
 }
 
-bool event_matcher::everything() const {
-  return subjects_.empty() && types_ == 0xff && least_level_ == schema::Event::Level::DEBUG && operation_.empty() &&
-         principal_.empty() && !reader_;
+bool event_matcher::needs_only_type() const {
+  return subjects_.empty() && least_level_ == schema::Event::Level::DEBUG && operation_.empty() && principal_.empty() &&
+         !reader_;
 }
+
+bool event_matcher::everything() const { return types_ == 0xff && needs_only_type(); }
 
 event_matcher event_matcher::for_reader(const principal& who, const snapshot& records) const {
   auto out = *this;

@@ -58,6 +58,8 @@ public:
 
   bool matches(const event_facts& facts) const;
   bool everything() const;
+  /// Whether `wants` says as much as `matches`, which needs the costly `facts_of`.
+  bool needs_only_type() const;
   bool wants(schema::Event::Type type) const { return types_ >> static_cast<unsigned>(type) & 1; }
   /// Whether a thing with this name may bring about such events: for the rows of a snapshot, which have no verb, level
   /// or principal.

@@ -21,17 +21,23 @@ void event_reader::grant(uint32_t credits) {
   credits_ = credits > UINT32_MAX - credits_ ? UINT32_MAX : credits_ + credits;
 }
 
-void event_reader::tell(delivery what, const origin& log, uint64_t seq) {
-  what.at = {0, "", seq, portable_ ? position_.counts_text(seq) : ""};
+void event_reader::tell(delivery&& what, const origin& log, uint64_t seq) {
+  what.at.seq = seq;
+  if (portable_) what.at.position = position_.counts_text(seq);
   send(std::move(what), log);
 }
 
-void event_reader::send(delivery what, const origin& log) {
-  what.at = {log.epoch, log.member, what.at.seq, portable_ ? position_text(log.in_cluster, what.at.position) : ""};
+void event_reader::send(delivery&& what, const origin& log) {
+  what.at.epoch = log.epoch;
+  what.at.member = log.member;
+  if (portable_)
+    what.at.position = position_text(log.in_cluster, what.at.position);
+  else
+    what.at.position.clear();
   if (what.what != delivery::kind::snapshot) told_ = std::max(told_, what.at.seq);
   --credits_;
   idle_ = false;
-  deliver_(what);
+  deliver_(std::move(what));
 }
 
 bool event_reader::tell_rows(const origin& log) {

@@ -40,13 +40,13 @@ public:
   size_t rows_bytes() const { return rows_.bytes; }
 
 private:
-  void tell(delivery what, const origin& log, uint64_t seq);
-  void send(delivery what, const origin& log);
+  void tell(delivery&& what, const origin& log, uint64_t seq);
+  void send(delivery&& what, const origin& log);
   bool tell_rows(const origin& log);
   void tell_position(const origin& log);
 
   std::shared_ptr<const event_matcher> wanted_;
-  std::function<void(const delivery&)> deliver_;
+  std::function<void(delivery&&)> deliver_;
   uint32_t credits_ = 0;
   uint64_t next_;
   uint64_t told_ = 0;

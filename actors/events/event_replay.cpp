@@ -48,7 +48,8 @@ replay_portion replay(const snapshot& from, uint64_t next, const event_matcher& 
   out.found.reserve(std::min(count_max, looked_at_max));
   event_blocks blocks;
   size_t bytes = 0, looked_at = 0;
-  bool all = true, all_match = wanted.everything();
+  bool all = true, by_type = wanted.needs_only_type();
+  std::vector<uint64_t> aligned;
   from.scan_from(table::events, event_key(next), [&](std::string_view key, std::string_view value) {
     all = out.found.size() < count_max && bytes < portion_bytes_max && looked_at++ < looked_at_max;
     if (!all) return false;
@@ -58,14 +59,15 @@ replay_portion replay(const snapshot& from, uint64_t next, const event_matcher& 
       if (out.found.size() == count_max) return all = false;
     }
     out.next = seq + 1;
-    // With a filter, one match could keep a block of other events alive.
-    auto event = all_match ? blocks.copy(value) : message<schema::Event>::from_bytes(value);
-    if (!event.read([&](schema::Event::Reader e) {
-          return out.position.pass(seq, e.getOrigin(), e.getNumber()) && (all_match || wanted.matches(facts_of(e)));
-        }))
-      return true;
+    aligned.resize(std::max(aligned.size(), value.size() / sizeof(uint64_t) + 1));
+    std::memcpy(aligned.data(), value.data(), value.size());
+    capnp::FlatArrayMessageReader reader{
+        {reinterpret_cast<const capnp::word*>(aligned.data()), value.size() / sizeof(capnp::word)}};
+    auto event = reader.getRoot<schema::Event>();
+    if (!out.position.pass(seq, event.getOrigin(), event.getNumber())) return true;
+    if (!wanted.wants(event.getType()) || (!by_type && !wanted.matches(facts_of(event)))) return true;
     bytes += value.size();
-    out.found.push_back({delivery::kind::event, std::move(event), {0, "", seq, out.position.counts_text(seq)}});
+    out.found.push_back({delivery::kind::event, blocks.copy(value), {0, "", seq, out.position.counts_text(seq)}});
     return true;
   });
   if (auto last = from.last_seq(); all && out.next <= last && out.found.size() < count_max)

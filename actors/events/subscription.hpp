@@ -70,12 +70,12 @@ struct open_subscription {
   bool snapshot = false;          // rows and a marker first, then everything behind it; excludes `start` and `durable`
   std::string durable;            // name, kept over restarts; the newest reader takes over. Empty: ephemeral
   bool portable = false;          // in a cluster, the cursors of the deliveries have a position
-  std::function<void(const delivery&)> deliver; // any thread, must not block; in order; never more than granted
-  std::function<void(const error&)> ended;      // any thread, at most once: taken over, deleted, the log restarts.
-                                                // Subscribe again from the last cursor. Not called after close()
-  bool watch = false;                           // rows, a marker, and then changed rows instead of events
-  std::optional<worker_options> worker = {};    // with `durable`; any grant starts a worker, which counts no credits
-  row_renderer render = {};                     // needed for `snapshot` and `watch`
+  std::function<void(delivery&&)> deliver;   // any thread, must not block; in order; never more than granted
+  std::function<void(const error&)> ended;   // any thread, at most once: taken over, deleted, the log restarts.
+                                             // Subscribe again from the last cursor. Not called after close()
+  bool watch = false;                        // rows, a marker, and then changed rows instead of events
+  std::optional<worker_options> worker = {}; // with `durable`; any grant starts a worker, which counts no credits
+  row_renderer render = {};                  // needed for `snapshot` and `watch`
 };
 
 /// The subscriber's end. Thread-safe; dropping the last reference closes. May outlive the events actor.

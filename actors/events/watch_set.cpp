@@ -138,7 +138,7 @@ void watch_set::end(const watch_ptr& one, const error& why) {
 void watch_set::advance(const watch_ptr& one) {
   for (; one->credits > 0 && !one->unsent.empty(); one->unsent.pop_front(), --one->credits) {
     one->unsent_bytes -= one->unsent.front().event.bytes().size();
-    one->request.deliver(one->unsent.front());
+    one->request.deliver(std::move(one->unsent.front()));
   }
   if (one->credits == 0 || one->noted.empty() || std::exchange(one->is_due, true)) return;
   rendering_ < renderings_max ? render(one) : due_.push_back(one);

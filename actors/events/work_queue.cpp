@@ -4,7 +4,7 @@
 
 namespace troupe {
 
-void work_queue::join(uint64_t id, worker_options options, std::function<void(const delivery&)> deliver) {
+void work_queue::join(uint64_t id, worker_options options, std::function<void(delivery)> deliver) {
   workers_.try_emplace(id, worker{options, std::move(deliver)});
 }
 

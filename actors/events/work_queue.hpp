@@ -13,7 +13,7 @@ class work_queue {
 public:
   using time = std::chrono::steady_clock::time_point;
 
-  void join(uint64_t id, worker_options options, std::function<void(const delivery&)> deliver);
+  void join(uint64_t id, worker_options options, std::function<void(delivery)> deliver);
   /// Its deliveries go to the others.
   void leave(uint64_t id);
   /// In the order of the log.
@@ -44,7 +44,7 @@ private:
   };
   struct worker {
     worker_options options;
-    std::function<void(const delivery&)> deliver;
+    std::function<void(delivery)> deliver;
     std::set<uint64_t> open = {}; // also those whose time is over, so that a hung worker gets no more
     uint32_t repeats = 0;         // of open ones, since its last answer
 

@@ -3,6 +3,7 @@
 #include "actors/events/durable_scope.hpp"
 #include "actors/events/event_replay.hpp"
 #include "gateway/bus/ask.hpp"
+#include "gateway/bus/block_copy.hpp"
 #include "gateway/bus/delivery_pacer.hpp"
 #include "gateway/bus/mailbox.hpp"
 #include "gateway/bus/methods.hpp"
@@ -35,6 +36,13 @@ void fill_cursor(bus::Cursor::Builder out, const event_cursor& from) {
   if (!from.position.empty()) out.setPosition(from.position);
 }
 
+void fill_event(bus::Delivery::Builder out, const message<schema::Event>& event) {
+  static const auto index =
+      capnp::Schema::from<bus::Delivery>().getFieldByName("event").getProto().getSlot().getOffset();
+  out.adoptEvent({}); // selects the member of the union
+  if (!set_by_block_copy(kj::cp(out), index, event.bytes())) event.read([&](auto whole) { out.setEvent(whole); });
+}
+
 void fill_delivery(bus::Delivery::Builder out, const delivery& from) {
   using kind = delivery::kind;
   fill_cursor(out.initAt(), from.at);
@@ -49,7 +57,7 @@ void fill_delivery(bus::Delivery::Builder out, const delivery& from) {
     case kind::marker:
       return out.setMarker();
     case kind::event:
-      return from.event.read([&](auto event) { out.setEvent(event); });
+      return fill_event(out, from.event);
     case kind::bookmark:
       return out.setBookmark();
     case kind::gap:
@@ -191,7 +199,7 @@ kj::Promise<bus::Subscription::Client> open(const call_ptr& c, open_subscription
   if (credits > credits_max) refuse(fault::too_large, "More than 65,536 credits at once");
   auto in = std::make_shared<inbox>();
   request.head = c->at.head;
-  request.deliver = [&db = c->with().db, in, head = c->at.head](delivery one) {
+  request.deliver = [&db = c->with().db, in, head = c->at.head](delivery&& one) {
     if (one.what == delivery::kind::event && head->who.level != trust::full)
       one.event = as_seen_by(db, head->who, one.event);
     in->put(std::move(one));

@@ -53,7 +53,7 @@ kj::Promise<void> read_bus(kj::AsyncIoStream& stream, progress& of, bool replays
   auto& subscription = reader->subscription;
   if (replays) request.initStart().setBeginning();
   request.initFilter().setSubjects({">"});
-  if (!replays) request.getFilter().setTypes({"lifecycle", "operation"}); // log lines are not stored
+  request.getFilter().setTypes({"lifecycle", "operation"}); // log lines are not stored
   request.setCredits(bus_reader::window);
   request.setTo(kj::mv(reader));
   auto sent = request.send();
