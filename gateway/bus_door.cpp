@@ -2,6 +2,7 @@
 
 #include "actors/cluster/health.hpp"
 #include "actors/cluster/membership.hpp"
+#include "gateway/bus/ask.hpp"
 #include "gateway/bus/error.hpp"
 #include "gateway/bus/forwarding.hpp"
 #include "gateway/bus/login.hpp"
@@ -13,6 +14,7 @@
 #include "gateway/http/door_limits.hpp"
 #include "gateway/http/http_listener.hpp"
 #include "gateway/http/stream_relay.hpp"
+#include "gateway/oidc/oidc_gate.hpp"
 #include "gateway/trust/authentication_log.hpp"
 #include "gateway/trust/bearer_token.hpp"
 #include "gateway/trust/cookie_connections.hpp"
@@ -51,6 +53,7 @@ struct connection {
   capnp::TwoPartyVatNetwork network{messages, capnp::rpc::twoparty::Side::SERVER, frame_limits};
   capnp::RpcSystem<capnp::rpc::twoparty::VatId> rpc;
   kj::PromiseFulfillerPair<void> cut = kj::newPromiseAndFulfiller<void>();
+  kj::Promise<void> expiry = nullptr; // of the token with which it has logged in
 
   connection(on_bus::session_ptr session, kj::Own<kj::AsyncIoStream> from, capnp::Capability::Client bootstrap)
       : of{std::move(session)}, stream{kj::mv(from), [this] { return may_read(); }}, rpc{capnp::makeRpcServer(
@@ -127,6 +130,11 @@ struct bus_door::data {
 };
 
 namespace {
+
+struct stranger {
+  connection* at;
+  http_peer peer;
+};
 
 // Everything that lives on the bus thread.
 class bus_loop {
@@ -221,7 +229,20 @@ private:
     auto records = with_.db.read();
     auto out = caller_of(peer, records);
     if (!token.empty()) out = caller_by_bearer_token(token, peer.address, records).value_or(out);
-    if (auto fresh = check_access_is_fresh(records, *with_.cluster); !fresh && !peer.address.empty()) {
+    return peer.address.empty() ? out : if_access_is_fresh(out, records);
+  }
+
+  caller fresh_oidc_caller(caller at_login) const {
+    if (!is_known(at_login.who)) return at_login;
+    auto records = with_.db.read();
+    auto now = with_current_permissions(at_login.who, records);
+    if (!now) return {{.level = trust::none}, now.error().message, now.error()};
+    at_login.who = *now;
+    return if_access_is_fresh(at_login, records);
+  }
+
+  caller if_access_is_fresh(caller out, const snapshot& records) const {
+    if (auto fresh = check_access_is_fresh(records, *with_.cluster); !fresh) {
       out.who.level = trust::none;
       out.doubt = fresh.error().message;
     }
@@ -240,7 +261,9 @@ private:
     auto& made = begin(kj::mv(stream), std::move(caller.who), nullptr);
     made.of->doings = std::move(one.doings);
     made.of->address = one.peer.address;
-    made.of->trusted = [this, peer = std::move(one.peer), &made] { return still_trusts(peer, made); };
+    made.of->trusted = [this, peer = std::move(one.peer), &made] {
+      return still_trusts(peer, made, fresh_caller(peer));
+    };
   }
 
   // Such a client is not trusted yet, so its time, its bytes and the number of them are limited.
@@ -265,24 +288,60 @@ private:
     strangers_.emplace(id, stranger{&made, std::move(one.peer)});
   }
 
-  bus::Bus::Client log_in(uint64_t id, const std::string& token) {
+  stranger waiting_client(uint64_t id) const {
     if (!strangers_.contains(id)) on_bus::refuse(fault::timed_out, "The login came too late");
-    auto it = strangers_.at(id);
-    auto caller = fresh_caller(it.peer, token);
+    return strangers_.at(id);
+  }
+
+  kj::Promise<caller> ask_identity_provider(const http_peer& peer, const std::string& token) {
+    return on_bus::answered_by<caller>([&](auto answer) {
+      with_.io.post([&shared = shared_, peer, token, answer] {
+        http_request request;
+        request.peer = peer;
+        request.headers.emplace_back("Authorization", "Bearer " + token);
+        shared.oidc->find_caller(request, [&shared, answer](const caller& found) {
+          if (is_known(found.who)) shared.bearers->note(found.who.username, found.who.address);
+          answer(found);
+        });
+      });
+    });
+  }
+
+  kj::Promise<bus::Bus::Client> log_in(uint64_t id, const std::string& token) {
+    auto peer = waiting_client(id).peer;
+    if (caller_by_bearer_token(token, peer.address, with_.db.read()))
+      return admit(id, [this, peer, token] { return fresh_caller(peer, token); });
+    return ask_identity_provider(peer, token).then([this, id](caller&& found) {
+      return admit(id, [this, found] { return fresh_oidc_caller(found); });
+    });
+  }
+
+  bus::Bus::Client admit(uint64_t id, const std::function<caller()>& current) {
+    auto it = waiting_client(id);
+    auto caller = current();
     if (!is_known(caller.who)) {
       turn_away(it.peer, caller);
-      on_bus::refuse(caller.refused || caller.who.username.empty() ? fault::forbidden : fault::unavailable,
-                     caller.who.username.empty() && !caller.refused ? "This is no token of a bearer identity"
-                                                                    : caller.doubt);
+      if (caller.refused) on_bus::refuse(caller.refused->code, caller.doubt);
+      if (!caller.who.username.empty()) on_bus::refuse(fault::unavailable, caller.doubt);
+      on_bus::refuse(fault::forbidden, "This is no token of a bearer identity");
     }
     strangers_.erase(id);
     shared_.bearers->note(caller.who.username, it.peer.address);
     log_.came_in(*head_of(caller.who));
     trusts_(caller.who.username, caller.until);
+    if (caller.who.protocol == "oidc") end_at(*it.at, caller.until); // the user may have a longer-lived token too
     it.at->stream.set_trusted(true);
     it.at->of->who = caller.who;
-    it.at->of->trusted = [this, it, token] { return still_trusts(it.peer, *it.at, token); };
+    it.at->of->trusted = [this, it, current] { return still_trusts(it.peer, *it.at, current()); };
     return user_root(it.at->of).castAs<bus::Bus>();
+  }
+
+  void end_at(connection& made, int64_t time) {
+    auto left = std::clamp<int64_t>(time - now_seconds(), 0, INT32_MAX) * kj::SECONDS;
+    made.expiry = io_.provider->getTimer()
+                      .afterDelay(left)
+                      .then([&made] { made.cut.fulfiller->fulfill(); })
+                      .eagerlyEvaluate(nullptr);
   }
 
   static capnp::Capability::Client user_root(const on_bus::session_ptr& of) {
@@ -291,8 +350,7 @@ private:
 
   // Looked up for every call, as for every request of REST: a removed certificate counts no more, nor one that has
   // expired; with other rights than before it has to come again.
-  bool still_trusts(const http_peer& peer, connection& made, const std::string& token = {}) {
-    auto now = fresh_caller(peer, token);
+  bool still_trusts(const http_peer& peer, connection& made, caller now) {
     auto& before = made.of->who;
     bool given_same = now.who.level != trust::granted || now.who.given == before.given ||
                       (before.given && *now.who.given == *before.given);
@@ -324,11 +382,6 @@ private:
     connections_.add(over.attach(kj::mv(made), kj::mv(leaves)));
     return out;
   }
-
-  struct stranger {
-    connection* at;
-    http_peer peer;
-  };
 
   bool ending_ = false;
   door_context& shared_;

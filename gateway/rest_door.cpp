@@ -410,6 +410,7 @@ void rest_door::open(local_api& api) {
   auto& context = data_->at.context;
   context.api = &api;
   context.bearers = &data_->at.bearers;
+  context.oidc = &data_->at.gate;
   auto lost = [&context, &at = data_->at](const std::string& user) {
     context.listeners.disconnect([&](const http_peer& peer) { return peer.shown && peer.shown->fingerprint == user; });
     at.browsers.cut(user);

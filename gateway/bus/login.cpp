@@ -8,7 +8,7 @@ namespace {
 
 class login_server final : public bus::Bus::Server {
 public:
-  login_server(std::function<bus::Bus::Client(const std::string&)> login, std::function<void()> refuse)
+  login_server(std::function<kj::Promise<bus::Bus::Client>(const std::string&)> login, std::function<void()> refuse)
       : login_{std::move(login)}, refuse_{std::move(refuse)} {}
 
   DispatchCallResult dispatchCall(uint64_t type, uint16_t method,
@@ -22,17 +22,17 @@ public:
 
 private:
   kj::Promise<void> login(LoginContext context) override {
-    context.getResults().setBus(std::exchange(login_, nullptr)(context.getParams().getToken().cStr()));
-    return kj::READY_NOW;
+    return std::exchange(login_, nullptr)(context.getParams().getToken().cStr())
+        .then([context](bus::Bus::Client&& root) mutable { context.getResults().setBus(kj::mv(root)); });
   }
 
-  std::function<bus::Bus::Client(const std::string&)> login_;
+  std::function<kj::Promise<bus::Bus::Client>(const std::string&)> login_;
   std::function<void()> refuse_;
 };
 
 } // namespace
 
-capnp::Capability::Client login_root(std::function<bus::Bus::Client(const std::string&)> login,
+capnp::Capability::Client login_root(std::function<kj::Promise<bus::Bus::Client>(const std::string&)> login,
                                      std::function<void()> refuse) {
   return kj::heap<login_server>(std::move(login), std::move(refuse));
 }

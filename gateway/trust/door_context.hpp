@@ -14,8 +14,9 @@ struct door_context {
   live_streams& streams;
   tls_listeners& listeners;
   transfers& moves;
-  class local_api* api = nullptr;              // set before any client is served, as is the next
+  class local_api* api = nullptr;              // set before any client is served, as are the next
   class cookie_connections* bearers = nullptr; // the connections of clients that have shown a bearer token
+  class oidc_gate* oidc = nullptr;
 };
 
 } // namespace troupe

@@ -188,6 +188,27 @@ class OidcTest(RolesTest):
             wait_for_end(stream)
         self.assertFalse(self.trusted(brief))
 
+    def test_the_bus_takes_an_access_token_until_it_expires(self):
+        address = f"127.0.0.1:{free_port()}"
+        self.set("core.bus_address", address)
+        self.group("readers", ("server", "/1.0", "admin"))
+        self.must("POST", self.MAPPINGS, {"name": "robots", "groups": ["readers"]})
+
+        def call(token, *words):
+            done = run(BIN / "troupe", "bus", "call", *words, "--server", address, "--server-cert", self.daemon.dir / "server.crt",
+                       env=self.daemon.env | {"LXD_AUTH_BEARER_TOKEN": token}, check=False)
+            return done.stdout + done.stderr
+
+        token = self.provider.token("ida", groups=["robots"])
+        self.assertIn('"default"', call(token, "profiles.list"))
+        self.assertIn("Error", call(self.provider.token("jan"), "profiles.create", '{"name": "no"}'))
+        self.assertEqual(self.daemon.request("GET", "/1.0/profiles/no")[0], 404)
+        self.assertNotIn('"default"', call(token[:-8] + "A" * 8, "profiles.list"))
+        brief = self.provider.token("ida", groups=["robots"], exp=int(time.time()) - 52)
+        invitation = self.daemon.request("POST", "/1.0/certificates", {"name": "never", "type": "client", "token": True})[1]["metadata"]["id"]
+        self.assertRegex(call(brief, f"operations.get({invitation}).wait"), "(?i)connect")
+        self.assertIn("expired", call(brief, "profiles.list"))
+
     def test_tokens_that_prove_nothing_are_refused(self):
         good = self.provider.token("fay")
         head, body, signature = good.split(".")
