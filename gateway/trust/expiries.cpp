@@ -69,6 +69,11 @@ void expiries::set(const std::string& name, int64_t at) {
   data_->arm();
 }
 
+void expiries::erase(const std::string& name) {
+  std::lock_guard guard{data_->lock};
+  if (auto known = data_->ends.extract(name)) data_->in_order.erase({known.mapped(), name});
+}
+
 std::vector<std::string> expiries::names() const {
   std::lock_guard guard{data_->lock};
   std::vector<std::string> out;

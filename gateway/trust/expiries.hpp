@@ -21,6 +21,7 @@ public:
 
   /// `at`: seconds since 1970. Of several the latest counts.
   void set(const std::string& name, int64_t at);
+  void erase(const std::string& name);
   /// Those that have not ended.
   std::vector<std::string> names() const;
 

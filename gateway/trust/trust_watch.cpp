@@ -95,7 +95,10 @@ bool trust_watch::data::is_repeated(const message<schema::Event>& event) {
 void trust_watch::data::cut(message<schema::Event> event) {
   if (is_repeated(event)) return;
   run([this, event = std::move(event)] {
-    for (auto& user : losers_of(with.db.read(), event)) lost(user);
+    for (auto& user : losers_of(with.db.read(), event)) {
+      ends->erase(user); // its next credential may expire earlier
+      lost(user);
+    }
     event.read([&](schema::Event::Reader e) {
       if (view(e.getAction()) == "cluster-quorum-lost" || view(e.getAction()) == "cluster-restored")
         std::ranges::for_each(ends->names(), lost);
