@@ -190,7 +190,12 @@ void on_leader_ended(const instance_ptr& me, uint64_t life) {
         return alive;
       },
       [me, life](found_ptr found) {
-        if (life != me->life || !found || !*found) return;
+        if (life != me->life) return;
+        if (!found) {
+          log().error("Instance {}: cannot find its init process: {}", me->id(), found.error().message);
+          return send_later(me->self, std::chrono::seconds{5}, leader_ended{life});
+        }
+        if (!*found) return;
         watch(me, **found);
         bool is_same_init = (*found)->leader == me->status.read([](auto s) { return s.getLeader(); });
         if (is_same_init && !me->observer) return adopt_running(me);
