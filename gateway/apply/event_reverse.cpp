@@ -187,9 +187,21 @@ outcome<planned_changes> revert_deletion(const revert_session& session, const re
   return planned_changes{{"create", of, reversed(changes), body}};
 }
 
+// Of a default profile whose deletion has this number. Its project's deletion follows, and notes the loss.
+bool had_settings(const snapshot& records, uint64_t seq) {
+  while (auto next = load<schema::Event>(records, table::events, event_key(++seq))) {
+    if (next->read([&](auto e) { return is_cascaded_deletion(records, e); })) continue;
+    auto changes = next->read([](auto e) { return to_changes(e.getChanges()); });
+    return std::ranges::count(changes, field_path{deleted_with_field, "profiles"}, &field_change::path) > 0;
+  }
+  return true;
+}
+
 // It comes back with its parent, or not at all.
-outcome<planned_changes> revert_cascaded_deletion(const revert_session& session, const resource_ref& of) {
+outcome<planned_changes> revert_cascaded_deletion(const revert_session& session, const resource_ref& of, uint64_t seq) {
   bool is_default_profile = of.type == "profile" && of.name() == "default";
+  if (is_default_profile && had_settings(session.with.db.read(), seq))
+    return irreversible("It was deleted with its project, and the history does not hold its config and devices");
   if (TRY(session.find(is_default_profile ? resource_ref{of.type, of.project, of.path} : of))) return planned_changes{};
   return irreversible("It was deleted with its parent, and has no history of its own; revert that deletion");
 }
@@ -223,7 +235,7 @@ outcome<planned_changes> revert_event(const revert_session& session, const resou
   if (action.ends_with("-updated")) return revert_update(session, of, event, force);
   if (action.ends_with("-renamed")) return revert_rename(session, of, event);
   if (action.ends_with("-created") && is_resource_type(of.type)) return revert_creation(session, of, event, force);
-  if (is_cascaded_deletion(session.with.db.read(), event)) return revert_cascaded_deletion(session, of);
+  if (is_cascaded_deletion(session.with.db.read(), event)) return revert_cascaded_deletion(session, of, event.getSeq());
   if (action.ends_with("-deleted") && !action.ends_with("-file-deleted"))
     return revert_deletion(session, of, event, force);
   return irreversible("An event of the type " + std::string{action} + " cannot be reverted");

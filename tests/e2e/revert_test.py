@@ -37,6 +37,14 @@ class Revert(DaemonTest):
         self.daemon.delete(name)
         self.assertIn("backup", self.daemon.troupe("revert", str(self.number(self.last("instance-deleted"))), check=False).stderr)
 
+    def test_the_lost_config_of_a_default_profile_is_not_reported_as_restored(self):
+        must(self.daemon, "POST", "/1.0/projects", {"name": "gone"})
+        must(self.daemon, "PATCH", "/1.0/profiles/default?project=gone", {"config": {"user.a": "1"}})
+        must(self.daemon, "DELETE", "/1.0/projects/gone")
+        self.daemon.troupe("revert", str(self.number(self.last("project-deleted"))), "--force")
+        self.assertIn("does not hold its config", self.revert(self.last("profile-deleted")).stderr)
+        must(self.daemon, "DELETE", "/1.0/projects/gone")
+
     def test_secrets_are_not_recorded(self):
         for value in ("first-secret", "second-secret"):
             must(self.daemon, "PATCH", "/1.0", {"config": {"core.trust_password": value, "user.api_token": value}})
