@@ -10,6 +10,8 @@ namespace {
 
 std::vector<std::string> watched_keys(const snapshot& records, table where) {
   if (where == table::operations) return running_operations(records);
+  if (where == table::config) return {"server"};
+  if (where == table::cloud) return {"spec"};
   if (where != table::reports) return keys_of(records, where);
   std::vector<std::string> out;
   for (const auto& member : all_members(records))
@@ -27,6 +29,8 @@ void note_watched(std::set<record_key>& into, const write& one) {
   if (one.where == table::projects) into.insert({{table::trash, ""}, {table::networks, ""}, {table::pools, ""}});
   if ((one.where == table::meta || one.where == table::counters) && one.key.starts_with("image-used/"))
     into.emplace(table::images, one.key.substr(one.key.find('/') + 1));
+  if (one.where == table::config || one.where == table::member_config) into.emplace(table::config, "");
+  if (one.where == table::cloud) into.emplace(table::cloud, "");
   if (one.where == table::statuses) into.emplace(table::instances, one.key);
   if (one.where == table::reports && is_report_of(one.key, table::statuses))
     into.emplace(table::instances, one.key.substr(one.key.find('/', one.key.find('/') + 1) + 1));
@@ -36,7 +40,8 @@ void note_watched(std::set<record_key>& into, const write& one) {
 }
 
 std::set<record_key> all_watched() {
-  std::set<record_key> out{{table::warnings, ""}, {table::reports, ""}, {table::trash, ""}, {table::operations, ""}};
+  std::set<record_key> out{{table::warnings, ""},   {table::reports, ""}, {table::trash, ""},
+                           {table::operations, ""}, {table::config, ""},  {table::cloud, ""}};
   for (const auto& row : resource_tables()) out.emplace(row.where, "");
   return out;
 }

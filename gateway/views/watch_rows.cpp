@@ -1,6 +1,8 @@
 #include "gateway/views/watch_rows.hpp"
 
+#include "actors/cloud/cloud_records.hpp"
 #include "actors/cluster/member_groups.hpp"
+#include "actors/config/server_keys.hpp"
 #include "actors/images/images.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/event_subjects.hpp"
@@ -49,6 +51,8 @@ public:
   watch_row build() const {
     if (of_.first == table::operations) return operation();
     if (of_.first == table::trash) return trash_entry();
+    if (of_.first == table::config) return server();
+    if (of_.first == table::cloud) return cloud_row();
     return resource_table_of(of_.first) != nullptr ? resource() : warning();
   }
 
@@ -95,6 +99,26 @@ private:
     auto project = entry->read([&](auto e) { return project_of_entry(records_, e); });
     return row({"trash-entry", project, id, trash_path(id), {id}},
                [&] { return to_json(shown_trash_entry(records_, *entry)); });
+  }
+
+  watch_row server() const {
+    if (who_.level == trust::restricted || !who_.may("can_edit", the_server())) return std::nullopt;
+    return row({"server", "", "server", "/1.0"}, [&] {
+      auto config = shown_server_config(records_);
+      std::erase_if(config, [](const auto& key) { return is_secret_value({"config", key.first}, key.second); });
+      return dump_json({{"config", config}});
+    });
+  }
+
+  watch_row cloud_row() const {
+    if (who_.level == trust::restricted || !who_.may("can_view_resources", the_server())) return std::nullopt;
+    auto spec = cloud::find_spec(records_).value();
+    auto job = cloud::find_job(records_);
+    return row({"cloud", "", "cloud", "/1.0/cloud", {spec.id}}, [&] {
+      return dump_json({{"state", cloud::name_of(spec.state)},
+                        {"setup", cloud::json_of(spec.setup)},
+                        {"operation", job ? job->operation : ""}});
+    });
   }
 
   watch_row warning() const {
@@ -211,6 +235,7 @@ private:
 
 row_renderer watch_rows(const services& with) {
   return [&with](const snapshot& records, const event_matcher& wanted, const record_key& of) {
+    if (of.first == table::config) return row_builder{with, records, wanted, of, ""}.build();
     auto bytes = records.get(of.first, of.second);
     return bytes ? row_builder{with, records, wanted, of, *bytes}.build() : std::nullopt;
   };
@@ -218,7 +243,7 @@ row_renderer watch_rows(const services& with) {
 
 std::vector<std::string> filter_warnings(const open_subscription& request) {
   if (!request.watch) return unmatchable_subjects(request.filter.subjects);
-  std::vector<std::string> kinds{"*", ">", "operation", "trash-entry", "warning"}, out;
+  std::vector<std::string> kinds{"*", ">", "operation", "trash-entry", "warning", "server", "cloud"}, out;
   for (const auto& row : resource_tables()) kinds.push_back(event_kind_of(row.where));
   for (const auto& subject : request.filter.subjects)
     if (auto parts = split(subject, '.'); parts.size() > 1 && std::ranges::count(kinds, parts[1]) == 0)

@@ -84,6 +84,13 @@ class OneServer(RolesTest):
                 if row["kind"] != "instance":
                     self.assertEqual(shown | row["metadata"], shown)
 
+    def test_a_watch_follows_the_config_of_the_server(self):
+        self.set("core.proxy_https", "http://ann:sesame@127.0.0.1:9")
+        watch = self.stream(watch=1, filter="_.server.>")
+        self.assertNotIn("sesame", json.dumps(snapshot_of(watch)["/1.0"]))
+        self.set("user.site", "north")
+        self.assertEqual(take(watch)[0]["metadata"]["config"]["user.site"], "north")
+
     def test_a_watch_follows_renames_and_reused_names(self):
         self.create("instances", "old", source={"type": "none"})
         self.create("instances/old/snapshots", "s")
