@@ -11,12 +11,16 @@ namespace troupe {
 namespace {
 
 constexpr int idle_trim_bytes = 128 << 10, busy_trim_bytes = 8 << 20;
+constexpr int idle_mmap_bytes = 128 << 10, busy_mmap_bytes = 256 << 10;
 
 void count_streams(int change) {
   static std::mutex lock;
   static int streams = 0;
   std::lock_guard guard{lock};
-  ::mallopt(M_TRIM_THRESHOLD, (streams += change) > 0 ? busy_trim_bytes : idle_trim_bytes);
+  bool was_busy = streams > 0, is_busy = (streams += change) > 0;
+  if (is_busy == was_busy) return;
+  ::mallopt(M_TRIM_THRESHOLD, is_busy ? busy_trim_bytes : idle_trim_bytes);
+  ::mallopt(M_MMAP_THRESHOLD, is_busy ? busy_mmap_bytes : idle_mmap_bytes);
 }
 
 } // namespace
@@ -28,7 +32,7 @@ void tune_allocator() {
   // An arena per thread would keep what its thread freed; threads here mostly wait, so they hardly compete for two.
   ::mallopt(M_ARENA_MAX, 2);
   // Fixed, because glibc otherwise raises both after the first big block is freed, and then hardly gives back anything.
-  ::mallopt(M_MMAP_THRESHOLD, 128 * 1024);
+  ::mallopt(M_MMAP_THRESHOLD, idle_mmap_bytes);
   ::mallopt(M_TRIM_THRESHOLD, idle_trim_bytes);
 }
 

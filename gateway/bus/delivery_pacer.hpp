@@ -29,8 +29,8 @@ public:
   }
 
 private:
-  static constexpr duration pause{50}, longest{100}, period_length{500};
-  static constexpr int burst_calls = 8, few = 16, subscribers_per_ms = 5;
+  static constexpr duration pause{50}, longest{250}, period_length{500};
+  static constexpr int burst_calls = 4, few = 16, subscribers_per_ms = 2;
 
   int64_t calls_ = 0, counted_in_ = -1;
 };

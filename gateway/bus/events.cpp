@@ -15,6 +15,7 @@
 #include "runtime/memory.hpp"
 
 #include <algorithm>
+#include <boost/container/deque.hpp>
 #include <variant>
 
 namespace troupe::on_bus {
@@ -22,12 +23,15 @@ namespace {
 
 constexpr uint32_t credits_max = 1 << 16; // of one grant
 constexpr uint32_t history_shown = 100, history_max = 10'000;
-constexpr size_t call_bytes = 100 << 10; // fits the socket's buffer, and malloc needs no mmap for it
-constexpr size_t delivery_overhead = 128;
+constexpr size_t call_bytes = 200 << 10; // fits the socket's buffer
+constexpr size_t delivery_overhead = 72;
 
 // What the events actor has delivered and the bus thread has not yet fetched; never more than the client's credits.
 using news = std::variant<delivery, error>; // an error is the end
-using inbox = mailbox<news>;
+// std::deque would allocate for every third one, on one thread, and free on another.
+using news_queue =
+    boost::container::deque<news, void, boost::container::deque_options_t<boost::container::block_size<64>>>;
+using inbox = mailbox<news, news_queue>;
 
 void fill_cursor(bus::Cursor::Builder out, const event_cursor& from) {
   out.setEpoch(from.epoch);
@@ -139,9 +143,11 @@ private:
       static thread_local delivery_pacer::load load;
       unsent_ = in_->take();
       auto delay = pacer_.delay(load, now(), now() - idle_since);
-      if (unsent_.size() >= long_backlog) heap_.emplace();
+      has_backlog_ = unsent_.size() >= long_backlog;
+      if (has_backlog_) heap_.emplace();
       if (heap_ || delay.count() == 0 || credits_ < std::ssize(unsent_) + worth_waiting_for)
         return send_after(kj::READY_NOW);
+      heap_.emplace();
       return timer_.afterDelay(delay.count() * kj::MILLISECONDS).then([this] {
         for (auto& one : in_->take()) unsent_.push_back(std::move(one));
         return send_after(kj::READY_NOW);
@@ -159,7 +165,7 @@ private:
       });
     return last_call.then([this, request = next_call()]() mutable {
       auto sent = request.send().ignoreResult();
-      if (unsent_.empty() && heap_) unsent_ = in_->take();
+      if (unsent_.empty() && has_backlog_) unsent_ = in_->take();
       if (unsent_.empty()) {
         heap_.reset();
         return sent.then([this] { return run(); });
@@ -171,8 +177,10 @@ private:
 
   capnp::Request<bus::EventSink::DeliverParams, bus::EventSink::DeliverResults> next_call() {
     size_t bytes = 0, taken = 0;
-    while (taken < unsent_.size() && bytes < call_bytes && std::holds_alternative<delivery>(unsent_[taken]))
-      bytes += std::get<delivery>(unsent_[taken++]).event.bytes().size() + delivery_overhead;
+    while (taken < unsent_.size() && bytes < call_bytes && std::holds_alternative<delivery>(unsent_[taken])) {
+      const auto& one = std::get<delivery>(unsent_[taken++]);
+      bytes += one.event.bytes().size() + one.at.member.size() + one.at.position.size() + delivery_overhead;
+    }
     credits_ -= static_cast<int64_t>(taken);
     auto request = to_.deliverRequest(capnp::MessageSize{bytes / sizeof(capnp::word), 0});
     for (auto out : request.initDeliveries(taken)) {
@@ -188,9 +196,10 @@ private:
   bus::EventSink::Client to_;
   kj::Timer& timer_;
   int64_t credits_; // that no call has used yet. A worker has none
-  std::deque<news> unsent_;
+  news_queue unsent_;
   delivery_pacer pacer_;
-  std::optional<streaming_heap> heap_; // while it works off a long backlog
+  std::optional<streaming_heap> heap_; // while its calls are large
+  bool has_backlog_ = false;
   kj::Promise<void> task_;
 };
 

@@ -9,7 +9,7 @@
 namespace troupe::on_bus {
 
 /// What other threads have put in and the bus thread has not taken yet. Any thread, except where said.
-template <class T>
+template <class T, class Queue = std::deque<T>>
 class mailbox {
 public:
   void put(T one) {
@@ -22,7 +22,7 @@ public:
     if (bell) (*bell)->fulfill();
   }
 
-  std::deque<T> take() {
+  Queue take() {
     std::lock_guard lock{guard_};
     return std::exchange(waiting_, {});
   }
@@ -40,7 +40,7 @@ private:
   using fulfiller = kj::Own<kj::CrossThreadPromiseFulfiller<void>>;
 
   std::mutex guard_;
-  std::deque<T> waiting_;
+  Queue waiting_;
   std::shared_ptr<fulfiller> bell_;
 };
 

@@ -1,7 +1,8 @@
 """Beside NATS JetStream with file storage, with the same events: the replay by one reader, and live delivery to 500.
 
 Troupe's readers use the bus on its unix socket, and those of NATS TCP on loopback. Troupe's live events come from real changes with synced
-commits; NATS gets them as plain publications, which it does not sync. Figures are medians of events a second, summed over the readers.
+commits; NATS gets them as plain publications, which it does not sync: those of 16 changes at a time, as Troupe's client has in flight, or all in one burst.
+Figures are medians of events a second, summed over the readers.
 """
 
 import itertools
@@ -17,10 +18,11 @@ from event_stream import EventStream
 from sinks_test import NatsServer
 
 OPERATIONS, LIVE_OPERATIONS, READERS, ROUNDS = int(os.environ.get("BENCH_OPERATIONS", "20000")), 1000, 500, 5
+LANES = 16
 
 
 def change_profiles(daemon, count):
-    subprocess.run([troupe_e2e.BIN / "bus_load", daemon.dir / "bus.socket", "submit", str(count), "16"], stdout=subprocess.DEVNULL, check=True)
+    subprocess.run([troupe_e2e.BIN / "bus_load", daemon.dir / "bus.socket", "submit", str(count), str(LANES)], stdout=subprocess.DEVNULL, check=True)
 
 
 def stored_events(daemon):
@@ -64,14 +66,22 @@ def compare(daemon, nats):
     for first in range(0, len(events), 5000):
         publish(nats, "events.all", events[first:first + 5000])
 
-    def deliver():
+    def deliver(count, produce, publish_all):
         nats.stop()  # with the consumers of the last round
-        our_rate = rate(ours, READERS, len(live), lambda: change_profiles(daemon, LIVE_OPERATIONS))
+        our_rate = rate(ours, READERS, count, produce)
         nats.start()
-        return our_rate, rate(theirs, READERS, len(live), lambda: publish(nats, "events.all", live))
+        return our_rate, rate(theirs, READERS, count, publish_all)
+
+    def deliver_stream():
+        step = len(live) // LIVE_OPERATIONS * LANES
+        return deliver(len(live), lambda: change_profiles(daemon, LIVE_OPERATIONS),
+                       lambda: [publish(nats, "events.all", live[first:first + step]) for first in range(0, len(live), step)])
+
+    def deliver_against_burst():
+        return deliver(len(live), lambda: change_profiles(daemon, LIVE_OPERATIONS), lambda: publish(nats, "events.all", live))
 
     return {"events": len(events), "replay": medians(lambda: [rate(each, 1, len(events)) for each in (ours, theirs)]),
-            "live_events": len(live), "delivery_to_500": medians(deliver)}
+            "live_events": len(live), "delivery_to_500": medians(deliver_stream), "delivery_to_500_against_burst": medians(deliver_against_burst)}
 
 
 def main():
