@@ -5,6 +5,7 @@ import base64
 import http.client
 import json
 import pathlib
+import socket
 import subprocess
 import sys
 import tempfile
@@ -205,8 +206,9 @@ class OidcTest(RolesTest):
         self.assertEqual(self.daemon.request("GET", "/1.0/profiles/no")[0], 404)
         self.assertNotIn('"default"', call(token[:-8] + "A" * 8, "profiles.list"))
         brief = self.provider.token("ida", groups=["robots"], exp=int(time.time()) - 52)
-        invitation = self.daemon.request("POST", "/1.0/certificates", {"name": "never", "type": "client", "token": True})[1]["metadata"]["id"]
-        self.assertRegex(call(brief, f"operations.get({invitation}).wait"), "(?i)connect")
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            server = json.dumps({"server": f"https://127.0.0.1:{silent.getsockname()[1]}", "protocol": "simplestreams"})
+            self.assertIn("closed the connection", call(brief, "imageCatalog", server))
         self.assertIn("expired", call(brief, "profiles.list"))
 
     def test_tokens_that_prove_nothing_are_refused(self):

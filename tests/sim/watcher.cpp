@@ -51,6 +51,9 @@ bool has_lost_watch() {
 /// The URLs of all that the lists have, with the IDs and versions of resources.
 std::map<std::string, json> listed_resources(host& at) {
   std::map<std::string, json> out{{"/1.0", nullptr}};
+  if (auto cloud = call(at, {"GET", "/1.0/cloud"}).metadata;
+      cloud.is_object() && cloud.value("state", "none") != "none")
+    out["/1.0/cloud"];
   for (const auto& one : must_call(at, {"GET", "/1.0/ids?all-projects=true&recursion=1"})) out[one.at("url")] = one;
   for (const auto* list : {"/1.0/warnings", "/1.0/trash?all-projects=true"})
     for (const auto& url : must_call(at, {"GET", list})) out[url];
