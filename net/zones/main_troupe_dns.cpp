@@ -22,11 +22,31 @@ namespace {
 
 using namespace troupe;
 
+// ldns cuts off a number that is too large for its field.
+bool keeps_numbers(const ldns_rr* record, const std::string& line) {
+  constexpr size_t first_field = 4;
+  auto words = split_nonempty(line, ' ');
+  for (size_t i = 0; i < ldns_rr_rd_count(record) && first_field + i < words.size() && words[first_field] != "\\#";
+       ++i) {
+    auto type = ldns_rdf_get_type(ldns_rr_rdf(record, i));
+    if (type != LDNS_RDF_TYPE_INT8 && type != LDNS_RDF_TYPE_INT16) break;
+    auto word = words[first_field + i];
+    if (word.find_first_not_of("+-0123456789") != std::string_view::npos) continue; // a mnemonic
+    auto typed = parse_number<int64_t>(word.substr(word.starts_with('+') ? 1 : 0));
+    if (!typed || *typed >> (type == LDNS_RDF_TYPE_INT8 ? 8 : 16) != 0) return false;
+  }
+  return true;
+}
+
 int check_records() {
   std::string why;
   int number = 1;
   for (std::string line; std::getline(std::cin, line); ++number) {
     auto record = dns::parse_record(line, why);
+    if (record && !keeps_numbers(record.get(), line)) {
+      record.reset();
+      why = "A number is out of range";
+    }
     if (record && ldns_rr_get_type(record.get()) != LDNS_RR_TYPE_SOA) continue;
     std::cout << number << ": " << (record ? "The SOA record is generated" : why);
     break;

@@ -1,5 +1,6 @@
 #include "net/zones/zone.hpp"
 
+#include "messages/config_key.hpp"
 #include "net/names.hpp"
 #include "net/network_keys.hpp"
 #include "runtime/base/text.hpp"
@@ -70,6 +71,22 @@ std::string owner_in(std::string_view zone, std::string_view name) {
   return (name == "@" ? "" : lower(name) + '.') + std::string{zone};
 }
 
+// "@" and a name without any dot are relative to the zone. As in LXD, other names are complete.
+std::string with_full_names(std::string_view zone, std::string_view type, std::string_view value) {
+  constexpr std::string_view with_name_at[] = {"CNAME DNAME NS PTR RP MINFO",
+                                               "MX KX AFSDB RT LP SVCB HTTPS RP MINFO PX", "PX", "SRV"};
+  if (value.starts_with("\\#")) return std::string{value};
+  auto fields = split_nonempty(value, ' ');
+  std::string out{value};
+  for (auto i = fields.size(); i-- > 0;) {
+    bool is_name =
+        type == "NAPTR" ? i + 1 == fields.size() : i < std::size(with_name_at) && has_word(with_name_at[i], type);
+    if (is_name && fields[i].find('.') == std::string_view::npos && is_record_name(fields[i]))
+      out.replace(fields[i].data() - value.data(), fields[i].size(), owner_in(zone, fields[i]) + '.');
+  }
+  return out;
+}
+
 } // namespace
 
 std::span<const config_key> zone_keys() { return zone_rows; }
@@ -92,7 +109,12 @@ outcome<std::string> record_line(std::string_view zone, std::string_view name, u
   if (ttl > INT32_MAX) return fail(fault::invalid, "its TTL can be at most " + std::to_string(INT32_MAX));
   if (value.empty() || value.size() > record_value_max || has_control_characters(value))
     return fail(fault::invalid, "its value must be one line of at most " + std::to_string(record_value_max) + " bytes");
-  auto data = kind == "TXT" && !value.starts_with('"') ? quoted_strings(value) : std::string{value};
+  if (auto first = value.find_first_not_of("( "), last = value.find_last_not_of(") ");
+      kind == "TXT" && value.starts_with('(') && first < last && value[first] == '"' && value[last] == '"')
+    value = value.substr(first, last + 1 - first); // as opendkim writes a key
+  auto data = kind == "TXT" && !value.starts_with('"') ? quoted_strings(value) : with_full_names(zone, kind, value);
+  if (kind == "CAA" && data.find_first_of("\"\\") == std::string::npos && split_nonempty(data, ' ').size() == 3)
+    data.insert(data.rfind(' ') + 1, "\"").push_back('"');
   if (has_comment(data)) return fail(fault::invalid, "a semicolon in its value must be within quotes");
   return plain_line(owner_in(zone, name), ttl == 0 ? default_ttl : ttl, kind, data);
 }
