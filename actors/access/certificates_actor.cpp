@@ -7,6 +7,7 @@
 #include "actors/messaging/commit.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/security_event.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "messages/far_time.hpp"
 #include "messages/json.hpp"
 #include "messages/json_text.hpp"
@@ -31,6 +32,7 @@ constexpr size_t secret_bytes = 32;
 struct token {
   std::string operation;
   message<schema::CertificatePut> makes;
+  config_map project_ids; // by the names that they had when it was issued
 };
 
 struct trust_data {
@@ -80,6 +82,13 @@ message<schema::CertificatePut> asked_for(const message<schema::CertificatesPost
   });
 }
 
+config_map project_ids_of(const snapshot& records, const message<schema::CertificatePut>& makes) {
+  config_map out;
+  for (const auto& name : makes.read([](auto put) { return to_vector(put.getProjects()); }))
+    out[name] = id_of_record(records, {table::projects, name}).id;
+  return out;
+}
+
 // As LXD's clients read it. The secret is put in for the one who asked, and nobody else.
 std::string token_metadata(const issue_token& request, int64_t expires_at) {
   auto json = nlohmann::json{{"secret", listed_secret},
@@ -122,7 +131,8 @@ answers<issued_token> issue(const trust_ptr& me, const issue_token& request) {
   auto begun = [me, promise, secret, request, expires = *expires_at](const outcome<operation_record>& record) {
     if (!record) return promise.deliver(record.error());
     auto id = id_of(*record);
-    me->tokens.insert_or_assign(hash_of(secret), token{id, asked_for(request.request)});
+    auto makes = asked_for(request.request);
+    me->tokens.insert_or_assign(hash_of(secret), token{id, makes, project_ids_of(me->with.db.read(), makes)});
     if (expires) send_later(me->self, std::chrono::nanoseconds{time_of_seconds(expires) - now_ns()}, token_expired{id});
     promise.deliver(issued_token{*record, secret});
   };
@@ -191,6 +201,9 @@ answers<operation_record> join(const trust_ptr& me, const join_by_secret& reques
     return error{fault::forbidden, "This token comes from list-tokens and has no secret. A token is shown only once; "
                                    "create a new one with \"config trust add\""};
   if (auto hash = hash_of(request.secret); me->tokens.contains(hash)) {
+    for (const auto& [name, id] : me->tokens.at(hash).project_ids)
+      if (!id.empty() && id != id_of_record(me->with.db.read(), {table::projects, name}).id)
+        return error{fault::forbidden, "The token's project \"" + name + "\" was deleted or renamed"};
     auto promise = promise_of(me->self);
     redeem_token(me, request, hash, promise);
     return promise;
