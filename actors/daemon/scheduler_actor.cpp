@@ -7,9 +7,11 @@
 #include "actors/instances/instance_snapshot.hpp"
 #include "actors/instances/retention.hpp"
 #include "actors/messaging/ask.hpp"
+#include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/missing_profiles.hpp"
+#include "actors/records/records.hpp"
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "messages/far_time.hpp"
@@ -166,11 +168,21 @@ void look_at_all(const agenda_ptr& me) {
 
 // ---- what is done
 
-void request(const agenda_ptr& me, const std::string& instance, is_envelope auto what) {
+constexpr warning_kind snapshot_refused{"Scheduled snapshot was refused", schema::Warning::Severity::MODERATE};
+
+void report_snapshot(const agenda_ptr& me, const std::string& project, const std::string& url,
+                     const outcome<operation_record>& begun) {
+  begun ? resolve_warning(me->with, snapshot_refused, project, url)
+        : raise_warning(me->with, snapshot_refused, project, url, begun.error().message);
+}
+
+void request(const agenda_ptr& me, const std::string& instance, is_envelope auto what, bool takes_snapshot = false) {
   auto slash = instance.find('/');
   to_instance to{instance.substr(0, slash), instance.substr(slash + 1)};
-  ask<operation_record>(me->self, me->with.find(role::instances), letter_to_instance{std::move(to), std::move(what)},
-                        [me, instance](const outcome<operation_record>& begun) {
+  ask<operation_record>(me->self, me->with.find(role::instances), letter_to_instance{to, std::move(what)},
+                        [me, instance, to, takes_snapshot](const outcome<operation_record>& begun) {
+                          if (takes_snapshot)
+                            report_snapshot(me, to.project, url_of_in("instances", to.project, to.name), begun);
                           if (begun) return;
                           log().warn("Snapshots and backups of {}: {}", instance, begun.error().message);
                           // What has expired is tried again.
@@ -181,7 +193,7 @@ void request(const agenda_ptr& me, const std::string& instance, is_envelope auto
 void take_one(const agenda_ptr& me, schema::InstanceSpec::Reader spec) {
   envelope<schema::SnapshotsPost> post{message<schema::SnapshotsPost>::make([](auto p) { p.setScheduled(true); }),
                                        head_in(view(spec.getProject()))};
-  request(me, in_project(view(spec.getProject()), view(spec.getName())), std::move(post));
+  request(me, in_project(view(spec.getProject()), view(spec.getName())), std::move(post), true);
 }
 
 void remove_expired(const agenda_ptr& me, const snapshot& records, schema::InstanceSpec::Reader spec) {
@@ -218,7 +230,8 @@ bool is_wanted(const snapshot& records, schema::InstanceSpec::Reader spec) {
 
 template <class Request>
 void request_of_volume(const agenda_ptr& me, const volume_place& of, Request what) {
-  auto begun = [me, key = of.key()](const outcome<operation_record>& record) {
+  auto begun = [me, of, key = of.key()](const outcome<operation_record>& record) {
+    if (std::is_same_v<Request, snapshot_volume>) report_snapshot(me, of.project, of.url(), record);
     if (record) return;
     log().warn("Snapshots and backups of the volume {}: {}", key, record.error().message);
     note_at_least(me, key, now_seconds() + retry_seconds);
