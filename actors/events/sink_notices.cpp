@@ -62,7 +62,7 @@ std::vector<std::string> trouble_subjects() {
 bool is_trouble(const snapshot& records, schema::Event::Reader event) {
   if (event.getType() != schema::Event::Type::OPERATION) return true;
   auto record = load<schema::Operation>(records, table::operations, view(event.getEntity()));
-  return record && record->read([&](schema::Operation::Reader op) {
+  return !record || record->read([&](schema::Operation::Reader op) {
     bool has_own_event = has_word("instance.start instance.restart backup_job.run backup_job.verify backup_job.prune "
                                   "backup_job.drill replication_job.run replication_job.drill",
                                   view(op.getKind()));

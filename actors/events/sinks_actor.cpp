@@ -80,8 +80,14 @@ answers<operation_record> begin_deleting(const sinks_ptr& me, const delete_dead_
   plan->commit.events.push_back(lifecycle_event(server_wide, "sink", request.sink, "sink-dead-letters-deleted",
                                                 "/1.0/sinks/" + request.sink,
                                                 {{"count", std::to_string(plan->commit.writes.size())}}));
-  if (!request.head->plan) resolve_warning(me->with, sink_has_dead_letters, "", "/1.0/sinks/" + request.sink);
-  return hand_over(me->self, me->with.find(role::operations), begin_saga{plan});
+  auto promise = promise_of(me->self);
+  ask<operation_record>(me->self, me->with.find(role::operations), begin_saga{plan},
+                        [me, request, promise](const outcome<operation_record>& done) {
+                          if (done && !request.head->plan)
+                            resolve_warning(me->with, sink_has_dead_letters, "", "/1.0/sinks/" + request.sink);
+                          answer(promise, done);
+                        });
+  return promise;
 }
 
 answers<operation_record> begin_task(const sinks_ptr& me, const run_sink_task& request) {

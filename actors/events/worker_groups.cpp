@@ -143,7 +143,9 @@ void worker_groups::end(const group_ptr& it, error why) {
       why = {fault::busy, "Another cluster member serves the subscription now; join it again"};
   groups_.erase(it->name);
   it->reader = nullptr;
-  for (auto& enter : std::exchange(it->joining, {})) enter(tl::unexpected{why});
+  for (bool is_first = true; auto& enter : std::exchange(it->joining, {})) // it was opened with the first one's request
+    enter(std::exchange(is_first, false) ? tl::unexpected{why}
+                                         : fail(fault::busy, "The subscription was not opened; join it again"));
   for (auto& [id, request] : std::exchange(it->workers, {})) {
     members_.erase(id);
     request.ended(why);
