@@ -2,6 +2,7 @@
 
 #include "actors/instances/guest.hpp"
 #include "actors/messaging/ask.hpp"
+#include "actors/messaging/project_threads.hpp"
 #include "actors/storage/pools.hpp"
 #include "gateway/guest_api/guest_door.hpp"
 #include "gateway/migration/transfers.hpp"
@@ -27,11 +28,11 @@ bool is_move(const saga_step& step) { return step.kind.starts_with("instance.");
 template <class Step, class Work>
 auto move_in_turn(caf::event_based_actor* self, services& with, const Step& step, Work work) {
   std::string pool{step.arg("pool")};
-  return in_turn(self, with, step, [self, &with, pool, work](const auto& promise) {
-    auto lent = [self, &with, work, promise](const outcome<driver_ptr>& driver) {
+  return in_turn(self, with, step, [self, &with, pool, work, project = step.head->project](const auto& promise) {
+    auto lent = [self, &with, work, promise, project](const outcome<driver_ptr>& driver) {
       if (!driver) return promise.deliver(driver.error());
-      on_thread_of(
-          *with.long_work, self, [work, driver = *driver] { return work(*driver); },
+      on_thread_for(
+          project, *with.long_work, self, [work, driver = *driver] { return work(*driver); },
           [promise](const auto& done) { answer(promise, done); });
     };
     ask<driver_reply>(self, with.find(role::pools), borrow_driver{pool}, lent);

@@ -174,7 +174,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   if (auto done = make_first_records(**db); !done) return done;
 
   image_store image_files{dir->images, programs + "/troupe-unpack"};
-  blocking_pool blocking{blocking_threads_max};
+  blocking_pool blocking{blocking_threads_max, keyed_limits{.threads = 1024}};
   loop io{"io"};
   host_watch kernel{io, blocking};
 

@@ -19,6 +19,7 @@
 #include "gateway/rest/login_hints.hpp"
 #include "gateway/rest/overviews.hpp"
 #include "gateway/rest/request.hpp"
+#include "gateway/rest/request_admission.hpp"
 #include "gateway/rest/routes.hpp"
 #include "gateway/rest/shared_collection.hpp"
 #include "gateway/streams/exec_streams.hpp"
@@ -49,12 +50,14 @@ std::string project_of(const http_request& request) {
   return reads_image ? project_of_secret(request.parameter("secret"), path[2]).value_or("default") : "default";
 }
 
-/// Empty: a list of all projects, of what the caller may see there; or events by a filter, which names its projects
-/// itself and is judged by them.
+/// Empty: a list of all projects, of what the caller may see there; or events by a filter or entity, which names its
+/// projects itself and is judged by them.
 std::string judged_project(const http_request& request, const route& row) {
   bool by_filter = (row.pattern == "/1.0/events" || row.pattern == "/1.0/events/history") &&
                    !request.parameter("filter").empty() && request.parameter("project").empty();
-  return by_filter || is_of_all_projects(request, row) ? std::string{} : project_of(request);
+  bool by_entity = row.pattern == "/1.0/events/history" && !request.parameter("entity").empty() &&
+                   request.parameter("project").empty();
+  return by_filter || by_entity || is_of_all_projects(request, row) ? std::string{} : project_of(request);
 }
 
 std::shared_ptr<const header> head_of(const http_request& request, principal who, member_id via) {
@@ -146,6 +149,8 @@ body_rule rule_of(entrance& at, const http_request& request) {
                      : judged_project(request, *found.row);
   if (proved && request.peer.is_unprivileged && known->who.level == trust::none) return out; // its project is to come
   if (proved) out.forbidden = !judge_access(known->who, project, *found.row, found.parameters, records);
+  if (out.forbidden && !file && known->who.knows(project) && !check_not_suspended(records, project))
+    out.forbidden = false; // to say why
   if (!proved || known->who.level == trust::none) out.limit = std::min(out.limit, strangers_limit);
   return out;
 }
@@ -263,6 +268,11 @@ void handle(entrance& at, door_kind which, std::shared_ptr<http_request> request
       return reply_error(one, fresh.error());
   if (!let_in(at, one, *found.row, records, caller.doubt)) return;
   if (caller.until) at.watch->trusts(one.head->who.username, caller.until);
+  auto stream = via == 0 ? claim_stream(at.context.with, *one.head, *found.row) : nullptr;
+  if (!stream) return reply_error(one, stream.error());
+  if (*stream) answer.hold(*stream);
+  one.head =
+      with_revocation(at.context.with.db, one.head, *found.row, judged_project(*one.http, *found.row), one.parameters);
   bool chooses_itself = found.row->who == access::metrics; // whose figures
   auto entered = chooses_itself ? outcome<void>{} : enter_project_of(one, *found.row, records);
   if (!entered) return reply_error(one, entered.error());

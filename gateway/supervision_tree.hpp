@@ -26,7 +26,7 @@ struct supervision_tree {
 
   services& with;
   const environment outside;
-  blocking_pool sink_threads, download_threads{16}, lease_threads{2};
+  blocking_pool sink_threads, download_threads{16, keyed_limits{1024, 16, 4096}}, lease_threads{2};
   attached_ports ovn_ports;
   cloud::cloud_host cloud;
   job_host jobs;

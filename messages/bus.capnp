@@ -259,7 +259,7 @@ interface Project extends(Handle(Project)) $resource("project") {
   update     @8 (body :Prof.ProjectPut, guard :Guard) -> (operation :Operation);
   rename     @9 Net.Rename -> (project :Project, operation :Operation);
   delete     @10 () -> (operation :Operation);
-  state      @11 () -> (limits :List(LimitState)) $reads;
+  state      @11 () -> (limits :List(LimitState), shares :List(LimitState), totals :List(Prof.ProjectTotals)) $reads;
   on         @12 (target :Text) -> (project :Project) $reads;   # as Bus.on
   networkAcls        @13 () -> (acls :NetworkAcls) $reads;
   networkAddressSets @14 () -> (addressSets :NetworkAddressSets) $reads;
@@ -268,6 +268,8 @@ interface Project extends(Handle(Project)) $resource("project") {
   backupStatus       @17 (volumes :Bool) -> (items :List(Ovw.BackupStatus)) $reads;
   networkAllocations @18 () -> (items :List(NetworkAllocation)) $reads;
   imageCatalog       @19 (server :Text, protocol :Text, certificate :Text) -> (items :List(CatalogImage)) $reads;
+  forceDelete        @20 (tenant :Bool) -> (operation :Operation);   # with its contents; `tenant`: and its clients
+  backupJob          @21 (name :Text) -> (job :BackupJob) $reads;    # for the backups of this project
 }
 
 # ---- clusters

@@ -3,6 +3,7 @@
 #include "messages/message.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -65,6 +66,7 @@ struct header {
   bool to_trash = false;      // what it deletes or overwrites goes to the trash, whatever the project's trash.mode
   std::string former_id = {}; // what it creates continues the deleted or lost resource with this ID
   std::string traceparent = {};
+  std::function<bool()> is_revoked = {}; // whether the caller has lost the permission for the request since; any thread
 };
 
 /// The header of what the daemon does on its own behalf.

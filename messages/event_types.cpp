@@ -247,7 +247,7 @@ constexpr event_type event_type_rows[] = {
     {"project-deletion-forced", "project", "",
      "A deletion of a project with `force=true` ended; its parts have their own events"},
     {"project-renamed", "project", "old_name", "A project was renamed"},
-    {"project-updated", "project", "", "A project was changed"},
+    {"project-updated", "project", "narrowed", "A project was changed"},
     {"replication-job-created", "replication-job", "", "A replication job was created"},
     {"replication-job-deleted", "replication-job", "", "A replication job was deleted"},
     {"replication-job-failed", "replication-job", "action error operation",

@@ -126,6 +126,7 @@ struct MountView {
   recursive   @6 :Bool;
   shift       @7 :Bool;
   required    @8 :Bool;
+  user        @9 :List(UInt32);
 }
 
 struct NodeView {

@@ -68,6 +68,7 @@ struct NetworkPacket {
 struct NetworkAclDecision {
   action @0 :Text;            # what happens to the packet
   steps  @1 :List(Step);      # egress, then ingress, as far as they apply
+  note   @2 :Text $Json.omitEmpty;   # what happens besides the ACLs, such as a forward
   struct Step {
     direction @0 :Text;
     action    @1 :Text;

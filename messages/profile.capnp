@@ -30,3 +30,14 @@ struct ProjectSpec {
   description @1 :Text;
   config      @2 :List(Json.KeyValue) $Json.map;
 }
+
+struct ProjectTotals {
+  # What the instances of a project have used in one month.
+  month            @0 :Text;     # "2026-01", in UTC
+  cpuMilliseconds  @1 :UInt64;
+  memoryMibSeconds @2 :UInt64;
+  networkReceived  @3 :UInt64;   # bytes, as are the following
+  networkSent      @4 :UInt64;
+  diskRead         @5 :UInt64;
+  diskWritten      @6 :UInt64;
+}

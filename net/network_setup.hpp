@@ -33,6 +33,8 @@ struct managed_network {
   network_id id() const { return {project, name}; }
 };
 
+inline bool is_isolated(const config_map& network) { return is_true(get(network, "security.isolated")); }
+
 /// The same network on another cluster member.
 struct network_peer {
   managed_network network;
@@ -48,6 +50,8 @@ struct network_setup {
   std::string address = {}; // of this member in the cluster
   std::vector<network_peer> peers = {};
   std::vector<std::pair<std::string, std::string>> peer_hosts = {}; // address and host name
+  /// With ACLs, this member translates these for its own instances, whose addresses NAT would hide from the peer.
+  std::vector<address_listener> peer_listeners = {};
   // From the network's actor:
   uint16_t log_group = 0; // nflog group for ACL hits
   int link_index = 0;     // of the last `apply`, to recognize a renamed link

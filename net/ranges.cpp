@@ -55,6 +55,7 @@ address_range range_of(const cidr& subnet) {
 }
 
 std::vector<cidr> subnets_of(const address_range& range) {
+  if (range.first.bytes == range.last.bytes) return {{range.first.family, range.first.width(), range.first.bytes}};
   std::vector<cidr> out;
   for (cidr next{range.first.family, range.first.width(), range.first.bytes};;) {
     auto fits = [&](const address_range& block) {

@@ -3,6 +3,7 @@
 #include "actors/archives/repository_step.hpp"
 
 #include "actors/archives/hook_step.hpp"
+#include "actors/messaging/project_threads.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/records/backup_locations.hpp"
 #include "actors/storage/backup_files.hpp"
@@ -62,7 +63,8 @@ void perform(const archives_ptr& me, const step_act& act, step_promise promise) 
     me->working.erase(operation);
     answer(promise, done);
   };
-  if (!input_of<download_stream>(act)) return on_thread_of(*me->with.long_work, me->self, work, ended);
+  if (!input_of<download_stream>(act))
+    return on_thread_for(act.head->project, *me->with.long_work, me->self, work, ended);
   if (!me->with.exports->submit(keyed_work{act.head->project, reporting_to(me->self, work, ended)}))
     ended(fail(fault::busy, "Too many exports of this project are waiting; try again later"));
 }

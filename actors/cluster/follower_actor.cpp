@@ -189,7 +189,7 @@ void follow_profiles(const follower_ptr& me, const snapshot& records, const std:
         load<schema::InstanceStatus>(records, table::statuses, key)->read([](auto s) { return s.getMonitor() > 0; });
     if (auto spec = runs ? own_instance(records, key) : std::nullopt)
       spec->read([&](schema::InstanceSpec::Reader s) {
-        if (names_changed_profile(s, changed))
+        if (names_changed_profile(s, changed) || changed.contains({table::projects, text(s.getProject())}))
           perform_quietly(me, {{"instance.follow", {{"project", text(s.getProject())}, {"name", text(s.getName())}}}});
       });
   }
@@ -237,7 +237,7 @@ void plan_jobs(const follower_ptr& me) {
       then();
     });
   if (has_changed(changed, {table::counters, table::members})) remove_deleted_backups(me, records);
-  if (has_changed(changed, {table::profiles})) follow_profiles(me, records, changed);
+  if (has_changed(changed, {table::profiles, table::projects})) follow_profiles(me, records, changed);
   auto is_image_report = [](auto& one) {
     return one.first == table::reports && is_report_of(one.second, table::own_images);
   };
@@ -267,7 +267,7 @@ void follow_standing(const follower_ptr& me) {
   bool was_current = std::exchange(me->current, me->with.cluster->now().current);
   auto records = me->with.db.read();
   if (me->current && !was_current) {
-    for (auto where : {table::pools, table::networks, table::profiles, table::cluster_facts})
+    for (auto where : {table::pools, table::networks, table::profiles, table::projects, table::cluster_facts})
       for (auto& key : keys_of(records, where)) me->changed.emplace(where, key);
     for (auto where : {network_tables().acls, network_tables().forwards, network_tables().load_balancers})
       for (auto& key : keys_of(records, where)) me->changed.emplace(where, key);
@@ -282,7 +282,7 @@ void follow_standing(const follower_ptr& me) {
 
 bool is_followed(const write& what, bool elsewhere) {
   constexpr table always[] = {table::images, table::member_parts, table::config, table::cluster_facts};
-  constexpr table of_others[] = {table::pools, table::networks, table::profiles, table::sinks};
+  constexpr table of_others[] = {table::pools, table::networks, table::profiles, table::projects, table::sinks};
   if (what.where == table::counters && what.key.starts_with(deleted_backup_prefix)) return what.value.has_value();
   if (what.where == table::members) return true; // the peers of a fan
   if (concerns_networks(what.where, what.key)) return elsewhere || !is_network_dependent(what.where);

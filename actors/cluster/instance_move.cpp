@@ -4,6 +4,7 @@
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/project_shares.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
@@ -34,8 +35,9 @@ member_request request_for(const job_context& job, const spec_record& spec, Choo
   return request_about(job.head_in(whom.project), whom.name, choose);
 }
 
-/// Also succeeds if an earlier attempt, or another request, has started it.
+/// Also succeeds if an earlier attempt, or another request, has started it. It stays stopped in a suspended project.
 outcome<void> start_once(job_context& job, const spec_record& spec) {
+  if (!check_not_suspended(job.records(), instance_named(key_of_instance(spec)).project)) return {};
   auto start = request_for(job, spec, [](request_builder to) { to.initChangeState().setAction("start"); });
   auto done = job.run_at(owner_in(spec), start, on_cancel::finish);
   if (done) return done;

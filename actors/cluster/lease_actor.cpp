@@ -15,6 +15,7 @@
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/project_shares.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_taking.hpp"
 #include "backends/storage/shared_volumes.hpp"
@@ -161,7 +162,7 @@ bool start_those_gone_down(const lease_ptr& me) {
   });
   std::erase_if(keys, [&](auto& key) {
     auto spec = own_instance(records, key);
-    return !spec || !is_on_shared_pool(records, *spec);
+    return !spec || !is_on_shared_pool(records, *spec) || !check_not_suspended(records, key.substr(0, key.find('/')));
   });
   for (auto& key : keys) {
     if (!has_available_pools(me->with, key) || records.get(table::counters, takeover_note(key))) continue;

@@ -11,6 +11,7 @@
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/lost_member.hpp"
+#include "actors/records/project_shares.hpp"
 
 namespace troupe {
 namespace {
@@ -25,6 +26,10 @@ constexpr const char* host_bound =
 bool is_shown_running(const snapshot& records, schema::InstanceSpec::Reader instance) {
   auto state = shown_status_of(records, instance).read([](auto s) { return s.getState(); });
   return state == instance_state::RUNNING || state == instance_state::FROZEN;
+}
+
+bool may_start(const snapshot& records, const std::string& key) {
+  return check_not_suspended(records, key.substr(0, key.find('/'))).has_value();
 }
 
 bool belongs_to_job(const snapshot& records, const config_map& config) {
@@ -42,6 +47,8 @@ std::pair<move_action, std::string> evacuation_action(const snapshot& records, s
     return {move_action::stop, "A job of this member has created it"};
   auto disks = disks_for_member(records, instance);
   bool is_live = mode != "migrate" && disks && (disks->empty() || is_shown_running(records, instance));
+  // It could not run on the target. An ephemeral one rather fails to move than is stopped.
+  is_live &= instance.getEphemeral() || check_not_suspended(records, view(instance.getProject()));
   auto goes_along = [](auto& entry) {
     return is_custom_disk(entry.second) || device_type_of(entry.second).can_migrate(entry.second);
   };
@@ -198,7 +205,7 @@ move_plan plan_evacuation(const snapshot& records, member_id of, const std::stri
     std::tie(one.what, one.reason) = spec.read([&](auto s) { return evacuation_action(records, s, mode); });
     bool runs = of == own_member(records) ? is_running_here(records, one.key)
                                           : spec.read([&](auto s) { return is_shown_running(records, s); });
-    one.restarts = runs && one.what == move_action::migrate;
+    one.restarts = runs && one.what == move_action::migrate && may_start(records, one.key);
     if (one.what != move_action::stop)
       choose_targets(one, records, places, 1);
     else if (!runs)
@@ -218,11 +225,11 @@ move_plan plan_return(const snapshot& records) {
       spec.read([&](schema::InstanceSpec::Reader s) {
         bool live = evacuation_action(records, s, {}).first == move_action::live_migrate;
         one.what = live ? move_action::live_migrate : move_action::migrate;
-        one.restarts = !live && is_shown_running(records, s);
+        one.restarts = !live && is_shown_running(records, s) && may_start(records, one.key);
       });
       one.to = {self};
       one.reason = "The evacuation has moved it";
-    } else if (note == "true" && !is_running_here(records, one.key)) {
+    } else if (note == "true" && !is_running_here(records, one.key) && may_start(records, one.key)) {
       one.what = move_action::start;
       one.reason = "The evacuation has stopped it";
     }

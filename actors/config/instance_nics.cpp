@@ -4,6 +4,7 @@
 #include "actors/config/cloud_seed.hpp"
 #include "actors/config/device_options.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/provider_rules.hpp"
 #include "backends/instance/instance_driver.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "net/acl/acl.hpp"
@@ -35,11 +36,6 @@ std::vector<std::string> list_of(const nic_facts& nic, std::string_view option) 
 
 uint32_t number_of(const nic_facts& nic, std::string_view option) {
   return static_cast<uint32_t>(std::strtoul(std::string{get(nic.config, option)}.c_str(), nullptr, 10));
-}
-
-uint64_t rate_of(const nic_facts& nic, std::string_view option) {
-  auto both = get(nic.config, "limits.max"), own = get(nic.config, option);
-  return parse_bits(own.empty() ? both : own).value_or(0);
 }
 
 constexpr const char* families[] = {"ipv4", "ipv6"};
@@ -178,7 +174,7 @@ nic_link link_of(const nic_facts& nic, const std::string& table) {
     if (nic.kind == nic_kind::routed && is_true(option_of(nic.config, family + ".neighbor_probe")))
       for (auto& address : list_of(nic, family + ".address")) link.probed.push_back(address);
   }
-  link.ingress = rate_of(nic, "limits.ingress");
+  link.ingress = rate_limit_of(nic.config, "limits.ingress");
   link.queue_length = number_of(nic, "queue.tx.length");
   link.isolated = is_true(get(nic.config, "security.port_isolation"));
   return link;
@@ -192,7 +188,7 @@ nic_rules rules_of(const nic_facts& nic) {
   rules.ipv6_filtering = filters_addresses(nic.config, "ipv6");
   rules.ipv4 = allowed_sources(nic, "ipv4", nic.ipv4.empty() ? nic.allocated_ipv4 : nic.ipv4);
   rules.ipv6 = allowed_sources(nic, "ipv6", nic.ipv6.empty() ? nic.allocated_ipv6 : nic.ipv6);
-  rules.egress = rate_of(nic, "limits.egress");
+  rules.egress = rate_limit_of(nic.config, "limits.egress");
   rules.priority = number_of(nic, "limits.priority");
   return rules;
 }

@@ -214,6 +214,7 @@ constexpr config_key server_rows[] = {
      {.per_member = true}},
     {"storage.images_volume", pool_and_volume, "", "Custom volume for the image files; empty: the state directory",
      {.per_member = true}},
+    {"users.template", forms::text, "", "Project whose config and default profile the new projects of the host's users get"},
 };
 // clang-format on
 

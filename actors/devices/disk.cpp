@@ -8,6 +8,8 @@
 #include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
 
+#include <grp.h>
+#include <pwd.h>
 #include <unistd.h>
 
 namespace troupe {
@@ -99,6 +101,23 @@ std::string allowed_directory(std::string_view source, const config_map& rules) 
   return best;
 }
 
+// The UID, GID and groups of the host's user whose project it is; empty for other projects. A deleted account is
+// nobody.
+std::vector<uint32_t> ids_of_owner(const config_map& rules) {
+  constexpr uint32_t nobody = 65534;
+  std::string name{get(rules, project_owner_key)};
+  if (name.empty()) return {};
+  std::array<char, 4096> buffer{};
+  passwd entry{}, *found = nullptr;
+  if (::getpwnam_r(name.c_str(), &entry, buffer.data(), buffer.size(), &found) != 0 || found == nullptr)
+    return {nobody, nobody};
+  std::vector<uint32_t> out(1);
+  for (int count = 1; ::getgrouplist(name.c_str(), entry.pw_gid, out.data(), &count) < 0;)
+    out.assign(count, entry.pw_gid);
+  out.insert(out.begin(), {entry.pw_uid, entry.pw_gid});
+  return out;
+}
+
 // Stands for a volume that could not be mounted, so that drivers treat it as a missing source.
 std::string missing_path(const device_ref& it) {
   return "/nonexistent/" + std::string{it.get("pool")} + '/' + std::string{it.get("source")};
@@ -115,6 +134,7 @@ mount_plan mount_of(const host_device& it) {
   bool tmpfs = it.get("source") == "tmpfs:", volume = it.has("pool");
   mount_plan plan{.device = it.name, .source = source_of(it), .path = path_inside(it.config)};
   if (!volume) plan.beneath = allowed_directory(plan.source, rules);
+  if (!plan.beneath.empty()) plan.user = ids_of_owner(rules);
   if (auto size = parse_size(it.get("size")); tmpfs && size) plan.options = std::to_string(*size);
   // The host's kernel parses a file system that it mounts, so restricted projects get none.
   if (!tmpfs && !volume && !is_true(project_value_of(rules, "restricted"))) plan.options = mounts_file_systems;
@@ -262,6 +282,7 @@ drive_plan drive_of(const host_device& it) {
   } else {
     plan.file = it.get("source");
     plan.beneath = allowed_directory(plan.file, places.rules);
+    if (!plan.beneath.empty()) plan.user = ids_of_owner(places.rules);
     if (lower(plan.file).ends_with(".iso")) plan.kind = drive_kind::cdrom;
   }
   plan.readonly = it.is("readonly") || plan.kind == drive_kind::cdrom;

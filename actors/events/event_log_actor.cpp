@@ -6,6 +6,7 @@
 #include "actors/events/watched_records.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/records/cluster_features.hpp"
+#include "actors/records/project_shares.hpp"
 
 #include <caf/event_based_actor.hpp>
 
@@ -69,6 +70,14 @@ void open_watch(event_log_data& log, const open_subscription& request, const eve
         : promise.deliver(added.error());
 }
 
+// Anybody on the Internet can cause the hits of an ACL, and must not lock its project out by that.
+void count_for_project(share_ledger& ledger, const message<schema::Event>& event) {
+  event.read([&](schema::Event::Reader e) {
+    if (e.getAction() == "project-created") ledger.forget_events(e.getEntity());
+    if (e.getAction() != "network-acl-hit") ledger.add_event(e.getProject(), event.bytes().size());
+  });
+}
+
 void refuse_as_worker(event_log_data& log, uint64_t id) {
   end(log, id, {fault::invalid, "Only a worker can complete or retry single events"});
 }
@@ -113,7 +122,10 @@ caf::behavior event_log(caf::event_based_actor* self, services& with) {
   remove_orphans(*log);
   return handlers{
       [log](const committed_ptr& done) {
-        for (auto& event : done->events) log->ring.append(event);
+        for (auto& event : done->events) {
+          log->ring.append(event);
+          count_for_project(*log->with.shares, event);
+        }
         schedule_fan_out(*log);
       },
       [log](events_rewritten) -> answers<void> {

@@ -9,6 +9,7 @@
 #include "actors/images/remote_catalog.hpp"
 #include "actors/images/remote_images.hpp"
 #include "actors/messaging/ask.hpp"
+#include "actors/messaging/project_threads.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/image_records.hpp"
@@ -224,8 +225,8 @@ void store_upload(const images_ptr& me, const step_act& act, step_promise promis
   if (!came) return promise.deliver(error{fault::internal, "The uploaded file no longer exists"});
   auto& request = *came;
   auto stop = me->reading[act.operation()] = std::make_shared<cancel_token>();
-  on_thread_of(
-      request.found ? me->threads : me->with.blocking, me->self,
+  on_thread_for(
+      act.head->project, me->threads, me->self,
       [&files = me->with.image_files, &spool = me->with.dir.spool, request, stop,
        sink = request.make ? report_making(me->with, act.operation(), request) : report_to(me->with, act.operation())] {
         return request.make ? request.make(sink, stop.get()) : look_at(files, spool, request, sink, stop.get());
@@ -305,8 +306,8 @@ void send_away(const images_ptr& me, const image_delivery& what, const std::stri
     auto progress = text(done, total);
     post(operations, progress.of(operation));
   };
-  on_thread_of(
-      me->threads, me->self,
+  on_thread_for(
+      what.operation.head->project, me->threads, me->self,
       [&with = me->with, what, stop, tell = now_and_then(tell)] {
         return fetch_from_members(with, what.fingerprint).and_then([&] {
           return send_files(with.image_files, what, tell, *stop);

@@ -3,6 +3,7 @@
 #include "actors/images/image_download.hpp"
 #include "actors/images/remote_place.hpp"
 #include "actors/messaging/ask.hpp"
+#include "actors/messaging/project_threads.hpp"
 #include "actors/projects/project_claims.hpp"
 #include "actors/storage/disk_room.hpp"
 #include "backends/image/image_files.hpp"
@@ -70,8 +71,8 @@ void iso_downloads::fetch(const step_act& act, const step_promise& promise) {
   auto route = judge(with_.db.read(), *download);
   if (!route) return promise.deliver(route.error());
   auto stop = running_.insert_or_assign(act.operation(), running{download->where.key()}).first->second.stop;
-  on_thread_of(
-      threads_, self_,
+  on_thread_for(
+      act.head->project, threads_, self_,
       [&with = with_, download, by = *route, stop, progress = report_download(with_, act.operation())] {
         return fetch_as_upload(with, *download, by, progress, *stop);
       },

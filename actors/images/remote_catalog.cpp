@@ -3,6 +3,7 @@
 #include "actors/config/inherited_setting.hpp"
 #include "actors/images/instance_image.hpp"
 #include "actors/images/remote_place.hpp"
+#include "actors/messaging/project_threads.hpp"
 #include "backends/image/image_files.hpp"
 #include "messages/architecture_table.hpp"
 
@@ -35,8 +36,8 @@ answers<image_catalog> remote_catalogs::list(const list_remote_images& request) 
   place.what.architecture = host_architecture();
   auto promise = promise_of(self_);
   asking_.insert(request.stop);
-  on_thread_of(
-      threads_, self_,
+  on_thread_for(
+      request.head->project, threads_, self_,
       [place, lists = lists_, stop = request.stop,
        named = aliases_need_architecture(records, request)]() -> outcome<image_catalog> {
         auto all = list_image_server(place, {*lists, *stop});

@@ -4,6 +4,7 @@
 #include "actors/images/image_download.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/project_threads.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/project_homes.hpp"
 #include "backends/image/remote/list_cache.hpp"
@@ -84,8 +85,8 @@ void remote_images::find(const find_remote_image& request, on_answer then) {
   place.by = std::move(*route);
   auto home = home_of(records, request.head->project, feature::images);
   bool newest = request.anew || inherited_number(records, home, "images.auto_update_interval") == 0;
-  on_thread_of(
-      threads_, self_,
+  on_thread_for(
+      request.head->project, threads_, self_,
       [place, trusted, newest, lists = lists_, stop = asked.stop]() -> outcome<found_image> {
         auto answer = ask_image_server(place, {*lists, *stop, newest});
         return answer ? with_source(*answer, place, trusted) : answer;

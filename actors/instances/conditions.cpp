@@ -101,10 +101,11 @@ size_t set_addresses(const instance_ptr& me, const guest_addresses& now) {
   return me->untold.size() - events_before;
 }
 
-size_t set_oom_kills(const instance_ptr& me, uint64_t total) {
+size_t set_oom_kills(const instance_ptr& me, uint64_t total, bool were_reported) {
   auto before = me->status.read([](auto s) { return s.getConditions().getOomKills(); });
   if (total <= before) return 0;
   change_conditions(me, [&](conditions_builder c) { c.setOomKills(total); });
+  if (were_reported) return 1;
   add_condition_event(me, "instance-oom-killed",
                       {{"count", std::to_string(total - before)}, {"total", std::to_string(total)}});
   return 1;

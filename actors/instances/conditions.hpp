@@ -14,7 +14,7 @@ void change_conditions(const instance_ptr& me, const std::function<void(conditio
 void add_condition_event(const instance_ptr& me, std::string_view action, const config_map& context = {});
 /// These two return the number of their events.
 size_t set_addresses(const instance_ptr& me, const guest_addresses& now);
-size_t set_oom_kills(const instance_ptr& me, uint64_t total);
+size_t set_oom_kills(const instance_ptr& me, uint64_t total, bool were_reported = false);
 /// Commits the status, after the operation that holds an older copy of it has ended.
 void store_conditions(const instance_ptr& me);
 

@@ -20,7 +20,7 @@ struct guest_observer {
   std::shared_ptr<void> address_watch;
   std::unique_ptr<exit_watch> oom_watch;
   bool is_looking = false, looks_again = false, awaits_agent = false, has_sample_timer = false;
-  bool had_report = false, has_warned = false;
+  bool had_report = false, has_warned = false, is_resumed = false;
   clock::time_point began = clock::now(), spent_until = {}, oom_seen = {};
 };
 
@@ -129,7 +129,7 @@ void take_observation(const instance_ptr& me, observation& seen) {
   auto now = guest_observer::clock::now();
   keep_watches(me, seen);
   it.had_report |= seen.has_report;
-  auto events = set_oom_kills(me, seen.oom.kills);
+  auto events = set_oom_kills(me, seen.oom.kills, seen.has_report && std::exchange(it.is_resumed, false));
   if (events > 0) it.oom_seen = now;
   if (seen.links) events += set_addresses(me, global_addresses(*seen.links));
   if (events > 0) store_conditions(me);
@@ -150,17 +150,22 @@ void observe_guest(const instance_ptr& me) {
   send(me->self, me->self, while_observed(me, look_at_guest));
 }
 
+void note_resumed_guest(const instance_ptr& me) { me->observer->is_resumed = true; }
+
 void look_at_guest(const instance_ptr& me) {
   if (!me->observer || me->with.kernel == nullptr) return;
   if (std::exchange(me->observer->is_looking, true)) return void(me->observer->looks_again = true);
   auto seen = std::make_shared<observation>(observation{fail(fault::busy, "The server is overloaded")});
   auto done = notifier(me, [seen](const instance_ptr& of) { take_observation(of, *seen); });
+  bool awaited = me->observer->awaits_agent;
   auto work = [seen, done, look = me->is_machine() ? vm_look(me) : container_look(me)] {
     *seen = look();
     done();
   };
-  if (!(me->is_machine() ? me->with.probes->submit(keyed_work{me->project, work}) : me->with.blocking.submit(work)))
-    done();
+  if (me->is_machine() ? me->with.probes->submit(keyed_work{me->project, work}) : me->with.blocking.submit(work))
+    return;
+  me->observer->awaits_agent = awaited;
+  done();
 }
 
 bool has_just_seen_oom_kill(const instance_data& me) {

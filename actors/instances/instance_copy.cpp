@@ -7,9 +7,11 @@
 #include "actors/records/expander.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/project_shares.hpp"
 #include "actors/storage/pools.hpp"
 #include "backends/instance/qemu/guest_hardware.hpp"
 #include "messages/may_read.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <algorithm>
@@ -72,6 +74,7 @@ outcome<original> find_original(const snapshot& records, const header& head, sch
   if (!spec || !head.who.may("can_view", {"instance", project, name}))
     return fail(fault::not_found, "Instance \"" + name + "\" not found");
   if (!may_read(head.who, {"instance", project, name})) return fail(fault::forbidden, "not authorized");
+  if (is_tenant(head.who)) TRY(check_not_suspended(records, project));
   if (auto here = check_not_elsewhere(records, in_project(project, name)); !here) return tl::unexpected{here.error()};
   original found;
   spec->read([&](schema::InstanceSpec::Reader s) {

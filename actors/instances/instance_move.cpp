@@ -10,6 +10,7 @@
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/ovn_records.hpp"
+#include "actors/records/project_shares.hpp"
 #include "actors/records/root_volumes.hpp"
 #include "actors/resources/secrets.hpp"
 #include "actors/storage/pools.hpp"
@@ -67,6 +68,7 @@ outcome<void> check_destination(const snapshot& records, const planned_move& m, 
   if (m.changes_project() &&
       (!records.get(table::projects, m.to.project) || !who.may("can_create_instances", the_project(m.to.project))))
     return fail(fault::not_found, "Project not found");
+  if (is_tenant(who)) TRY(check_not_suspended(records, m.to.project));
   if (m.changes_key() && records.get(table::instances, m.to.id()))
     return fail(fault::already_exists, "Name \"" + m.to.name + "\" already in use");
   return {};

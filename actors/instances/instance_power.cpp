@@ -1,4 +1,5 @@
 #include "actors/instances/conditions.hpp"
+#include "actors/instances/guest_observer.hpp"
 #include "actors/instances/host_change.hpp"
 #include "actors/instances/instance_adapt.hpp"
 #include "actors/instances/instance_fence.hpp"
@@ -22,6 +23,7 @@
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/project_shares.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/transfer_steps.hpp"
 #include "backends/instance/qemu/guest_hardware.hpp"
@@ -145,6 +147,7 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
   }));
   note_boot_config(me, config);
   renew_conditions(me, config);
+  if (request.arriving || request.from_state) note_resumed_guest(me);
   auto result = result_with(me, *request.head, request.action == "restart" ? "instance-restarted" : "instance-started");
   if (!request.arriving) add_record_after_boot(me, ids, alive.machine_type, result.more);
   if (request.action == "start" && !request.arriving) add_report_for_failover(me, result.more);
@@ -264,6 +267,7 @@ void boot_settled(const instance_ptr& me, const boot_request& request, const spe
   auto records = me->with.db.read();
   auto pool = stored.read([](auto s) { return text(s.getPool()); });
   auto effective = stored.read([&](auto s) { return expand(records, s); });
+  if (auto active = check_not_suspended(records, me->project); !active) return boot_failed(me, request, active.error());
   if (auto free = check_beside_running(records, me->id(), effective); !free)
     return boot_failed(me, request, free.error());
   attach_nics(me, nics_of(with_ports(records, effective)), {},

@@ -4,6 +4,7 @@
 #include "actors/instances/instance_status.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/project_shares.hpp"
 #include "messages/far_time.hpp"
 #include "runtime/process.hpp"
 
@@ -50,6 +51,7 @@ std::vector<wave> waves_to_start(const snapshot& records, const std::set<std::st
     auto wish = get(config, "boot.autostart");
     if (wish.empty() ? !ran.contains(key) : !is_true(wish)) return;
     if (is_true(get(config, "security.protection.start"))) return;
+    if (!check_not_suspended(records, key.substr(0, key.find('/')))) return;
     auto status = load<schema::InstanceStatus>(records, table::statuses, key);
     if (status && has_migrated(*status)) return;
     auto& mine = all[number(config, "boot.autostart.priority", 0)];

@@ -132,6 +132,7 @@ host_watch::interest interest_of(const instance_data& me) {
     auto link = link_of(nic, table_of(me));
     std::ranges::copy(links_of_nic(link, me.is_machine()), std::back_inserter(out.links));
     if (!link.routes.empty() || !link.addresses.empty()) out.link_events |= route_removed;
+    if (!link.addresses.empty()) out.link_events |= carrier_changed; // the kernel drops proxy entries without a message
   }
   return out;
 }

@@ -1,4 +1,5 @@
 #include "actors/jobs/backups.hpp"
+#include "actors/jobs/tenant_backups.hpp"
 #include "backends/backup/stored_files.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
@@ -72,7 +73,9 @@ outcome<void> list_stored(job_run& run, const list_stored_backups&,
                           const std::function<void(list_stored_backups::reply_type)>& reply) {
   list_stored_backups::reply_type out;
   auto server = installation_id(run.context.records());
-  for (auto& backup : TRY(identified_backups(run)))
+  auto all = TRY(identified_backups(run));
+  std::erase_if(all, [&](const auto& backup) { return !may_use_backup(run, backup); });
+  for (auto& backup : all)
     out.push_back(message<schema::StoredBackup>::make([&](schema::StoredBackup::Builder shown) {
       shown.setId(backup.id);
       shown.setCreatedAt(backup.created_at);

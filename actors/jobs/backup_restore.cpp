@@ -2,6 +2,7 @@
 #include "actors/jobs/backup_status.hpp"
 #include "actors/jobs/backups.hpp"
 #include "actors/jobs/replica_records.hpp"
+#include "actors/jobs/tenant_backups.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/shared_pools.hpp"
@@ -94,6 +95,7 @@ outcome<restore_target> target_of_restore(const job_run& run, const stored_index
     return fail(fault::not_found, "What this backup is of no longer exists, so it cannot be restored in place");
   if (wanted.in_place) {
     auto parts = split(original->second, '/'); // PROJECT/NAME, or PROJECT/POOL/NAME
+    TRY(check_restores_into(run, std::string{parts.front()}));
     restore_target out{*run.head_in(std::string{parts.front()}), std::string{parts.back()},
                        parts.size() > 2 ? std::string{parts[1]} : "", true};
     out.head.to_trash = !wanted.no_trash;
@@ -102,6 +104,8 @@ outcome<restore_target> target_of_restore(const job_run& run, const stored_index
   }
   restore_target out{*run.head_in(wanted.project.empty() ? index.project : wanted.project),
                      wanted.name.empty() ? index.word("name") : wanted.name, wanted.pool};
+  TRY(check_restores_into(run, out.head.project));
+  TRY(check_restores_here(run));
   if (!records.get(table::projects, out.head.project))
     return fail(fault::not_found, "Project \"" + out.head.project + "\" not found");
   if (out.pool.empty() && index.type == "custom") out.pool = index.pool;
@@ -362,6 +366,7 @@ outcome<void> restore_stored(job_run& run, const std::string& id, const message<
   auto index = TRY(read_stored_index(run, id));
   auto wanted = as.read(restore_options::of);
   TRY(wanted.check(index.type));
+  if (!wanted.configuration.empty()) TRY(check_own_backup(run, wanted.configuration));
   return index.type == "server" ? restore_configuration(run, id) : backup_restorer{run, wanted}.restore(index);
 }
 

@@ -137,6 +137,7 @@ outcome<backup_source> await_source(const job_run& run, const record_key& of) {
     if (!source) return source.error().code != fault::wrong_state;
     source->subject = backup_subject(records, of);
     source->order.of.id = id_of_record(records, of).id;
+    source->order.of.project_id = id_of_record(records, {table::projects, source->order.of.project}).id;
     source->order.of.origin = backup_origin(of.first, *records.get(of.first, of.second));
     return true;
   }));

@@ -5,6 +5,7 @@
 #include "actors/jobs/job_selection.hpp"
 #include "actors/jobs/jobs.hpp"
 #include "actors/jobs/retention_rules.hpp"
+#include "actors/jobs/tenant_backups.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/volume_import.hpp"
@@ -24,7 +25,9 @@ restic_repository repository_of(const job_run& run);
 /// Calls `function(repository, arguments..., stop)` of backends/backup on a blocking thread.
 template <class Function, class... Argument>
 auto in_repository(const job_run& run, Function function, const Argument&... arguments) {
-  return run.context.blocking([&] { return function(repository_of(run), arguments..., run.context.stop); });
+  auto done = run.context.blocking([&] { return function(repository_of(run), arguments..., run.context.stop); });
+  if (!done) hide_repository(run, done.error());
+  return done;
 }
 /// A small file of a stored backup.
 outcome<std::string> read_stored_text(const job_run& run, const std::string& id, const std::string& path);

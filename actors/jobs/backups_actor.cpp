@@ -4,11 +4,13 @@
 #include "actors/jobs/job_status.hpp"
 #include "actors/jobs/jobs.hpp"
 #include "actors/jobs/replication.hpp"
+#include "actors/jobs/tenant_backups.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/job_set.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/records/project_shares.hpp"
 #include "messages/far_time.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
@@ -73,6 +75,12 @@ using job_agenda_ptr = std::shared_ptr<job_agenda>;
 void review_jobs(const job_agenda_ptr& me);
 
 outcome<void> run_for(const job_agenda_ptr& me, job_context& context, const job_record& job, const job_work& work) {
+  constexpr int tenant_runs_max = 2; // restic holds the index of the whole repository in memory
+  auto is_of_project = [&](const auto& other) {
+    return is_tenant(other.first->head->who) && other.first->head->project == context.head->project;
+  };
+  if (is_tenant(context.head->who) && std::ranges::count_if(me->runs, is_of_project) >= tenant_runs_max)
+    return fail(fault::busy, "The project is reading two backups already; try again later");
   job_run run{context, me->host, job};
   me->runs.emplace(&context, job);
   auto done = without_exceptions([&] { return work(run); });
@@ -99,7 +107,7 @@ struct job_operation {
 
 void begin_job_operation(const job_agenda_ptr& me, const job_operation& what, job_set::on_begun begun) {
   auto head = std::make_shared<header>(*what.head);
-  head->project = "default";
+  if (!is_tenant(head->who)) head->project = "default";
   begin_live live{.kind = std::string{what.job.kind->type} + '.' + what.verb,
                   .description = what.description,
                   .entity = what.job.entity(),
@@ -294,6 +302,7 @@ outcome<job_record> job_for(const job_agenda& me, const job_request_head& reques
                             std::string_view type = "backup_job") {
   if (request.head->plan)
     return fail(fault::unsupported, "The actions of jobs cannot be planned; use their field dry_run");
+  TRY(check_job_offered(me.with.db.read(), *request.head, request.job));
   return find_job(me.with.db.read(), type, request.job);
 }
 

@@ -151,7 +151,7 @@ outcome<void> boot_test_copy(job_run& run, const std::string& project, const std
   constexpr uint32_t credits = 1000;
   auto stopped = std::make_shared<completion>(), answered = std::make_shared<completion>();
   open_subscription wanted;
-  wanted.filter.subjects = {project + ".instance." + name + ".>"};
+  wanted.filter.subjects = {subject_part(project) + ".instance." + name + ".>"};
   wanted.filter.types = {"lifecycle"};
   wanted.deliver = [stopped, answered](const delivery& what) {
     if (what.what != delivery::kind::event) return;

@@ -70,8 +70,11 @@ outcome<void> replicator::follow_source() {
     source_instance one{shown};
     if (matches_names(run_.setting("projects"), one.project)) source_names_.insert(one.name);
     auto config = shown.value("expanded_config", config_map{});
-    bool is_replica = config.contains(replica_job_key) && is_true(config[start_protection]);
-    if (!is_replica && !config.contains(verification_key)) listed_.push_back(one);
+    bool is_replica =
+        config.contains(replica_job_key) && is_true(config[start_protection]) && shown.value("status", "") != "Running";
+    bool may_be_test = one.project.starts_with(drill_prefix) ||
+                       (one.project == "default" && one.name.starts_with(verification_prefix));
+    if (!is_replica && !(may_be_test && config.contains(verification_key))) listed_.push_back(one);
   }
   TRY(read_source_ids());
   auto sources = origins();

@@ -1,4 +1,5 @@
 #include "actors/jobs/backups.hpp"
+#include "actors/jobs/tenant_backups.hpp"
 #include "backends/backup/stored_volume.hpp"
 #include "backends/image/bounded_yaml.hpp"
 #include "messages/json_read.hpp"
@@ -46,6 +47,7 @@ config_map stored_index::volume_ids() const {
 }
 
 outcome<stored_index> read_stored_index(job_run& run, const std::string& id) {
+  TRY(check_own_backup(run, id));
   auto yaml = TRY(read_stored_text(run, id, "/backup/index.yaml"));
   auto fields = TRY(json_of_yaml(yaml, "The backup's index.yaml", {.nodes = 200'000}));
   return stored_index{id, yaml, fields};

@@ -18,6 +18,9 @@
 
 namespace troupe {
 
+class share_ledger;
+std::shared_ptr<share_ledger> make_share_ledger();
+
 /// The addressable parts of the tree. A restarted actor has a new handle: look it up by its role at every use.
 enum class role : uint8_t {
   store,
@@ -96,14 +99,16 @@ struct services {
   std::shared_ptr<pin_table> pins = make_pin_table();
   std::shared_ptr<saga_owners> owners = make_saga_owners();
   // Beside `blocking`, which is for short work: see "Threads" in docs/architecture.md.
-  std::shared_ptr<blocking_pool> urgent = std::make_shared<blocking_pool>(24);    // stops, firewall repairs, revocation
-  std::shared_ptr<blocking_pool> long_work = std::make_shared<blocking_pool>(64); // takes as long as its data
+  std::shared_ptr<blocking_pool> urgent = std::make_shared<blocking_pool>(24); // stops, firewall repairs, revocation
+  /// Work that takes as long as its data. Archives and migrations are keyed by their project.
+  std::shared_ptr<blocking_pool> long_work = std::make_shared<blocking_pool>(64, keyed_limits{1024, 64, 4096});
   /// For work that takes as long as its client. An export is keyed by its project.
   std::shared_ptr<blocking_pool> exports = std::make_shared<blocking_pool>(32, keyed_limits{1024, 32, 1024});
   /// Health probes, keyed by their project.
   std::shared_ptr<blocking_pool> probes = std::make_shared<blocking_pool>(1, keyed_limits{1024, 64, 65536});
   /// The number of open watches. Without one, the store does not collect the keys of changed records for them.
   std::shared_ptr<std::atomic<size_t>> watches = std::make_shared<std::atomic<size_t>>();
+  std::shared_ptr<share_ledger> shares = make_share_ledger();
   /// The daemon ends. Jobs stay at their waits from then on, and the next daemon resumes them.
   std::shared_ptr<std::atomic<bool>> is_stopping = std::make_shared<std::atomic<bool>>();
   driver_lookup network_drivers = nullptr;

@@ -2,10 +2,12 @@
 
 #include "actors/config/server_keys.hpp"
 #include "actors/networks/host_services.hpp"
+#include "actors/networks/host_setup.hpp"
 #include "actors/networks/setup_reader.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/listen_address.hpp"
 
@@ -43,11 +45,39 @@ outcome<std::vector<cidr>> prefixes_of(const snapshot& records, const network_dr
 
 bool has_bgp(const snapshot& records) { return !server_text(records, "core.bgp_address").empty(); }
 
+outcome<void> check_bgp_peer(bgp_server server, const bgp_peer& peer) {
+  server.peers = {peer};
+  server.prefixes.clear();
+  auto program = TRY(find_bird());
+  auto parsed = run_with_input({program, "-p", "-c", "/dev/stdin"}, bird_config(server));
+  if (parsed) return {};
+  return fail(fault::invalid, "BIRD refuses the BGP peer " + ip_text(peer.address) + ": " + parsed.error().message);
+}
+
+// One such peer would stop the announcements to all. Returns why some were left out.
+std::string drop_refused_peers(bgp_server& server) {
+  std::vector<std::string> reasons;
+  for (const auto& peer : std::exchange(server.peers, {})) {
+    auto good = check_bgp_peer(server, peer);
+    good ? server.peers.push_back(peer) : reasons.push_back(good.error().message);
+  }
+  return joined(reasons, "; ");
+}
+
+// A BIRD that does not answer is starting, or about to, and gets a signal instead.
 outcome<host_service::plan> prepare_bgp(const services& with, const std::string& dir) {
   auto server = TRY(read_bgp_server(with.db.read()));
   if (!server) return host_service::plan{};
+  TRY(find_bird());
+  host_service::plan out;
+  if (read_whole_file(dir + "/bird.conf") != bird_config(*server) || !bgp_session_states(dir))
+    out.problem = drop_refused_peers(*server);
   auto files = TRY(prepare_bird(dir, *server));
-  return host_service::plan{{files.command}, files.changed};
+  out.spec.command = files.command;
+  auto taken = reconfigure_bird(dir);
+  if (!taken && taken.error().code == fault::invalid) out.problem = taken.error().message;
+  out.reload = !taken && files.changed;
+  return out;
 }
 
 } // namespace
@@ -62,7 +92,7 @@ outcome<std::optional<bgp_server>> read_bgp_server(const snapshot& records) {
   for (auto& network : all_networks(records)) {
     auto* driver = find_network_driver(network.type);
     if (!driver) continue;
-    std::ranges::copy(TRY(bgp_peers_of(network.config)), std::back_inserter(out.peers));
+    std::ranges::copy(TRY(bgp_peers_of(network.config, driver->link(network))), std::back_inserter(out.peers));
     for (auto& prefix : TRY(prefixes_of(records, *driver, network))) {
       auto word = family_word(prefix.family);
       auto next_hop = parse_ip(
@@ -73,7 +103,23 @@ outcome<std::optional<bgp_server>> read_bgp_server(const snapshot& records) {
   return out;
 }
 
+outcome<void> check_new_bgp_peers(const snapshot& records, const config_map& before, const managed_network& wanted) {
+  const auto* driver = find_network_driver(wanted.type);
+  if (driver == nullptr || !has_bgp(records)) return {};
+  auto had = TRY(bgp_peers_of(before, driver->link(wanted)));
+  for (const auto& peer : TRY(bgp_peers_of(wanted.config, driver->link(wanted))))
+    if (auto server = std::ranges::count(had, peer) == 0 ? TRY(read_bgp_server(records)) : std::nullopt) {
+      TRY(check_bgp_peer(*server, peer));
+      if (std::ranges::count(had, peer.address, &bgp_peer::address) > 0) continue; // networks are changed one by one
+      for (const auto& other : server->peers)                                      // they share one session
+        if (other.address == peer.address && (other.asn != peer.asn || other.password != peer.password))
+          return fail(fault::invalid,
+                      "Another network has the BGP peer " + ip_text(peer.address) + " with another ASN or password");
+    }
+  return {};
+}
+
 const host_service bgp_service{
-    "bgp", {"BGP server does not run", schema::Warning::Severity::HIGH}, has_bgp, prepare_bgp};
+    "bgp", {"BGP server does not run", schema::Warning::Severity::HIGH}, has_bgp, prepare_bgp, &bgp_refused};
 
 } // namespace troupe

@@ -3,26 +3,22 @@
 #include "actors/networks/networks.hpp"
 #include "actors/networks/ovn_steps.hpp"
 #include "actors/networks/ovn_validation.hpp"
+#include "actors/projects/firewall_share.hpp"
+#include "actors/records/listener_records.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/project_homes.hpp"
 #include "messages/json.hpp"
 #include "runtime/base/uuid.hpp"
 
 namespace troupe {
 namespace {
 
-outcome<address_listener> parse_listener(table where, std::string_view bytes) {
-  return where == network_tables().forwards
-             ? message<schema::NetworkForward>::from_bytes(bytes).read(parse_forward)
-             : message<schema::NetworkLoadBalancer>::from_bytes(bytes).read(parse_load_balancer);
-}
-
 // A backend that no port uses yet is checked when one does.
 outcome<void> check_targets(const address_listener& listener, const network_driver& driver,
                             const managed_network& network) {
   std::vector<cidr> targets;
-  if (listener.default_target) targets.push_back(*listener.default_target);
-  for (auto& entry : listener.ports)
-    std::ranges::transform(entry.targets, std::back_inserter(targets), &port_target::address);
+  for (const auto& target : listener.targets())
+    if (target.instance.empty()) targets.push_back(target.address);
   auto subnets = driver.subnets(network), gateways = driver.gateways(network);
   auto refuse = [&](const cidr& target, const char* why) {
     return fail(fault::invalid, "The target " + ip_text(target) + " of listen address " + ip_text(listener.address) +
@@ -34,6 +30,26 @@ outcome<void> check_targets(const address_listener& listener, const network_driv
     if (std::ranges::count(gateways, target.bytes, &cidr::bytes) > 0)
       return refuse(target, is_ovn(network) ? " is the router's address on network "
                                             : " is the host's own address on network ");
+  }
+  return {};
+}
+
+// What an earlier release has stored stays valid.
+outcome<void> check_new_targets(const snapshot& now, const address_listener& listener, const network_driver& driver,
+                                const managed_network& network) {
+  auto known = target_addresses(now, network.id());
+  auto gateways = driver.gateways(network);
+  for (const auto& target : listener.targets()) {
+    for (const auto& subnet : gateways)
+      if (subnet.family == AF_INET && subnet.prefix < 31 && range_of(subnet).last == target.address &&
+          !known.contains(ip_text(target.address)))
+        return fail(fault::invalid,
+                    "The target " + ip_text(target.address) + " is the broadcast address of network " + network.name);
+    auto project = target.instance.substr(0, target.instance.find('/'));
+    if (project != target.instance &&
+        (!now.get(table::projects, project) || home_of(now, project, feature::networks) != network.project))
+      return fail(fault::invalid,
+                  "The target " + target.instance + " names no project that uses network " + network.name);
   }
   return {};
 }
@@ -71,6 +87,7 @@ outcome<batch> admit_listener(const snapshot& now, driver_lookup drivers, const 
     TRY(check_listen_address(now, drivers, own, listener.address));
   }
   TRY(check_targets(listener, *driver, network));
+  TRY(check_new_targets(now, listener, *driver, network));
   return out;
 }
 
@@ -106,6 +123,7 @@ outcome<void> apply_listener_change(resource_change& change) {
     change.plan.admit = [drivers = change.with.network_drivers, place, listener](const snapshot& now) {
       return admit_listener(now, drivers, place, listener);
     };
+    TRY(keep_firewall_share(change));
   }
   return apply_dependent(change);
 }
@@ -120,11 +138,6 @@ void show_listener_on_bus(const resource_view& view, capnp::DynamicStruct::Build
 }
 
 } // namespace
-
-batch in_turn_with_networks(const snapshot& now) {
-  constexpr char mark[] = "networks";
-  return {{unchanged(now, table::counters, mark)}, {{table::counters, mark, make_uuid_v4()}}};
-}
 
 outcome<void> apply_dependent(resource_change& change) {
   change.plan.after.push_back(refresh_step(change.new_id.place()));

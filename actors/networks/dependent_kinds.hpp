@@ -7,9 +7,6 @@ namespace troupe {
 
 // What the hooks of ACLs, forwards, load balancers and zones share.
 
-/// For `saga::admit` of a change that can conflict with another network's. Concurrent ones are validated in turn.
-batch in_turn_with_networks(const snapshot& now);
-
 /// Adds the step that applies the changed record on this host.
 outcome<void> apply_dependent(resource_change& change);
 

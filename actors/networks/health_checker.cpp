@@ -28,6 +28,7 @@ void health_checker::follow(const std::vector<address_listener>& listeners) {
     auto health = backend_health(records, std::max(own_member(records), first_member), id_, listener.address);
     for (auto& entry : listener.ports)
       for (auto& one : entry.targets) {
+        if (!one.has_address()) continue;
         auto key = entry.health_key(one);
         it->targets.emplace(key, target{{entry.protocol, one.address, entry.target_port(one, 0)},
                                         one.backend,

@@ -37,6 +37,9 @@ void host_service_keeper::enter(const outcome<host_service::plan>& plan) {
       done || done.error().code == fault::precondition ? me->run() : retry();
     });
   if (!plan->is_ready) return finish();
+  if (const auto* kind = service_.problem_warning)
+    plan->problem.empty() ? resolve_warning(with_, *kind, "", "/1.0")
+                          : raise_warning(with_, *kind, "", "/1.0", plan->problem);
   may_run_ = !plan->spec.command.empty();
   if (!may_run_) {
     resolve_warning(with_, service_.warning, "", "/1.0");

@@ -10,9 +10,10 @@ struct host_service {
   /// What `prepare` has found.
   struct plan {
     service_spec spec = {};
-    bool reload = false;  // its files have changed
-    bool is_ready = true; // false: leave the server as it is
-    batch to_commit = {}; // after which it is prepared again
+    bool reload = false;      // its files have changed
+    bool is_ready = true;     // false: leave the server as it is
+    batch to_commit = {};     // after which it is prepared again
+    std::string problem = {}; // the server runs, but not all as it should
   };
 
   std::string_view directory; // in the state directory
@@ -20,11 +21,13 @@ struct host_service {
   bool (*is_used)(const snapshot& records);
   /// Writes the server's files into `dir`. Blocks.
   outcome<plan> (*prepare)(const services& with, const std::string& dir);
+  const warning_kind* problem_warning = nullptr;
 
   std::string dir_in(const state_dir& state) const { return state.path + '/' + std::string{directory}; }
   std::string note_in(const state_dir& state) const { return dir_in(state) + "/running"; }
 };
 extern const host_service zone_service, bgp_service;
+inline constexpr warning_kind bgp_refused{"BIRD refuses a BGP setting", schema::Warning::Severity::HIGH};
 
 /// The helper program that serves and validates zones.
 std::string dns_program();

@@ -6,6 +6,7 @@
 #include "net/acl/evaluator.hpp"
 #include "net/bridge/bridge.hpp"
 #include "net/names.hpp"
+#include "net/neighbors.hpp"
 #include "net/sysctl.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
@@ -32,10 +33,32 @@ void load_bridge_netfilter() {
 // A TCP connection to the host itself stays when a forward begins to cover its port. A UDP flow would never end.
 bool has_stale_translation(const network_setup& before, const network_setup& now, const tracked_flow& flow) {
   auto translates = [&](auto& listener) { return listener.translates(flow); };
-  if (flow.is_translated())
-    return std::ranges::any_of(before.listeners, translates) && std::ranges::none_of(now.listeners, translates);
+  auto has_listener = [&](const network_setup& setup) {
+    return std::ranges::any_of(setup.listeners, translates) || std::ranges::any_of(setup.peer_listeners, translates);
+  };
+  if (flow.is_translated()) return has_listener(before) && !has_listener(now);
   return flow.sent.protocol == IPPROTO_UDP &&
          std::ranges::any_of(now.listeners, [&](auto& it) { return it.accepts(flow.sent); });
+}
+
+// A connection from before the first ACL has no mark that says which of its ends are on the LAN.
+outcome<std::set<std::string>> lan_addresses_of_denied_flows(const network_setup& now) {
+  std::set<std::string> seen, out;
+  if (!now.acls.filters() || !now.network.config.contains("bridge.external_interfaces")) return out;
+  std::vector<cidr> ends;
+  TRY(forget_flows([&](const tracked_flow& flow) {
+    if (flow.mark != 0 || final_action(evaluate(now.acls, flow.delivered)) == acl_action::allow) return false;
+    for (const auto& end : {flow.delivered.source, flow.delivered.destination})
+      if (contains(now.acls.inside, end) && !contains(now.acls.host, end) && seen.insert(ip_text(end)).second)
+        ends.push_back(end);
+    return false;
+  }));
+  if (ends.empty()) return out;
+  auto plan = TRY(plan_bridge(now.network.name, now.network.config, now.network.member));
+  auto ports = TRY(locate_neighbors(plan.name, ends));
+  for (size_t i = 0; i < ends.size(); ++i)
+    if (std::ranges::count(plan.external, ports[i], &external_interface::name) > 0) out.insert(ip_text(ends[i]));
+  return out;
 }
 
 bool has_resolved() {
@@ -58,10 +81,16 @@ std::string prepare_kernel_for_acls(const network_setup& setup) {
 }
 
 outcome<void> forget_stale_flows(const network_setup& before, const network_setup& now) {
-  if (!now.acls.filters() && before.listeners.empty() && now.listeners.empty()) return {};
+  bool isolates = is_isolated(now.network.config);
+  if (!now.acls.filters() && !isolates && before.listeners.empty() && now.listeners.empty()) return {};
+  auto on_lan = TRY(lan_addresses_of_denied_flows(now));
+  auto is_on_lan = [&](const cidr& end) { return !on_lan.empty() && on_lan.contains(ip_text(end)); };
   return forget_flows([&](const tracked_flow& flow) {
+    if (isolates && !flow.is_translated() && now.acls.enters(flow.sent)) return true;
+    lan_ends lan{flow.mark == from_lan_mark || is_on_lan(flow.delivered.source),
+                 flow.mark == to_lan_mark || is_on_lan(flow.delivered.destination)};
     return has_stale_translation(before, now, flow) ||
-           (now.acls.filters() && final_action(evaluate(now.acls, flow.delivered)) != acl_action::allow);
+           (now.acls.filters() && final_action(evaluate(now.acls, flow.delivered, lan)) != acl_action::allow);
   });
 }
 

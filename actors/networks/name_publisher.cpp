@@ -1,6 +1,7 @@
 #include "actors/networks/name_publisher.hpp"
 
 #include "actors/networks/networks.hpp"
+#include "actors/records/listener_records.hpp"
 #include "actors/records/network_status.hpp"
 #include "messages/try.hpp"
 #include "net/bridge/fan.hpp"
@@ -99,7 +100,7 @@ void name_publisher::watch_leases() {
 }
 
 void name_publisher::follow(const network_driver& driver, const managed_network& network) {
-  if (needs_names(network.config)) {
+  if (needs_names(network.config) || has_named_targets(with_.db.read(), network.id())) {
     bool is_same = service_ && watch_ && network_.config == network.config;
     service_ = driver.service();
     network_ = network;

@@ -6,8 +6,8 @@
 
 namespace troupe {
 
-/// Keeps the names and addresses of a network's NICs in table::network_status, if the network has zones or is a fan.
-/// Part of the network's actor.
+/// Keeps the names and addresses of a network's NICs in table::network_status, if the network has zones, is a fan, or
+/// has targets that name an instance. Part of the network's actor.
 class name_publisher : public std::enable_shared_from_this<name_publisher> {
 public:
   /// Each NIC with the key of its instance.

@@ -1,4 +1,5 @@
 #include "actors/networks/dependent_kinds.hpp"
+#include "actors/projects/firewall_share.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "runtime/base/text.hpp"
@@ -77,6 +78,7 @@ outcome<void> check_acl_name(const resource_change& change) {
 
 // Nothing uses an ACL that is created, renamed or deleted.
 outcome<void> apply_acl_change(resource_change& change) {
+  TRY(keep_firewall_share(change));
   return change.updates() ? apply_dependent(change) : outcome<void>{};
 }
 

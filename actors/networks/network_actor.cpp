@@ -245,7 +245,7 @@ void apply(const network_ptr& me, const driven_ptr& on, bool repeats, bool is_ne
             reply();
             finish_change(me);
           });
-    if (changed && done->setup->acls.filters()) end_denied_flows_soon(me);
+    if (changed && (done->setup->acls.filters() || is_isolated(on->network.config))) end_denied_flows_soon(me);
     reply();
     finish_change(me);
   };

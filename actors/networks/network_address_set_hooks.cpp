@@ -1,4 +1,5 @@
 #include "actors/networks/dependent_kinds.hpp"
+#include "actors/projects/firewall_share.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
@@ -29,6 +30,7 @@ outcome<void> check_address_set_name(const resource_change& change) {
 
 // No ACL uses a set that is created, renamed or deleted.
 outcome<void> apply_address_set_change(resource_change& change) {
+  TRY(keep_firewall_share(change));
   return change.updates() ? apply_dependent(change) : outcome<void>{};
 }
 

@@ -1,11 +1,14 @@
+#include "actors/networks/bgp_service.hpp"
 #include "actors/networks/dependent_kinds.hpp"
 #include "actors/networks/host_setup.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/networks/ovn_steps.hpp"
 #include "actors/networks/ovn_validation.hpp"
 #include "actors/networks/zone_contents.hpp"
+#include "actors/projects/firewall_share.hpp"
 #include "actors/projects/network_limit.hpp"
 #include "actors/projects/policy.hpp"
+#include "actors/projects/uplink_claims.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
@@ -78,9 +81,6 @@ outcome<void> validate_network_name(const resource_change& change) {
   if (is_tenants && !driver->traits().is_logical)
     return fail(fault::invalid, "Networks of type \"" + type + "\" can only be in project \"default\": project \"" +
                                     change.id.project + "\" has networks of its own (features.networks), of type ovn");
-  if (is_tenants && !has_network(project_config(change.records, change.id.project), change.new_name(), true))
-    return fail(fault::forbidden, "Project \"" + change.id.project +
-                                      "\" does not allow a network of that name (restricted.networks.access)");
   if (!change.creates() && is_clustered(change.records))
     return fail(fault::unsupported, "The networks of a cluster cannot be renamed");
   TRY(check_plain_name("Network", change.new_name()));
@@ -193,6 +193,7 @@ outcome<void> validate_network(resource_change& change) {
       TRY(driver->complete(wanted, change.creates() ? nullptr : &*before, all_networks(records, {}, wanted.id())));
   if (is_ovn(wanted)) TRY(complete_ovn_network(records, change.who(), wanted, change.creates() ? nullptr : &*before));
   TRY(check_dnsmasq_change(change.who(), before ? before->config : config_map{}, wanted.config));
+  TRY(check_new_bgp_peers(records, before ? before->config : config_map{}, wanted));
   TRY(check_dependents(records, *driver, wanted));
   auto spec = change.after.as<schema::NetworkSpec>();
   spec.setType(wanted.type);
@@ -240,7 +241,7 @@ outcome<void> apply_network_change(resource_change& change) {
   plan.resources = {{"networks", {change.new_id.url()}}};
   if (change.creates() || change.updates()) {
     store_network(change);
-    return {};
+    return keep_firewall_share(change);
   }
   TRY(check_unused(change.records, id_before(change)));
   // A cluster member may lack the network, because an interface of its host has the name.
@@ -261,6 +262,15 @@ outcome<void> apply_network_change(resource_change& change) {
   TRY(driver->complete(renamed, &before, all_networks(change.records, {}, before.id())));
   plan.after.push_back(step_of("network.apply", renamed));
   return {};
+}
+
+outcome<void> check_network_policy(const snapshot& records, const project_facts& in,
+                                   capnp::DynamicStruct::Reader spec) {
+  auto network = to_network(records, spec.as<schema::NetworkSpec>());
+  if (in.name != "default" && !has_network(in.config, network.name, true))
+    return fail(fault::forbidden,
+                "Project \"" + in.name + "\" does not allow a network of that name (restricted.networks.access)");
+  return is_ovn(network) ? check_granted(in.config, network, claims_of(records, network)) : outcome<void>{};
 }
 
 references references_of_network(expander& expand, std::string_view key, std::string_view bytes) {
@@ -285,6 +295,7 @@ resource_hooks network_hooks() {
           .example = R"({"name": "isolated0", "config": {"ipv4.address": "none", "ipv6.address": "none"}})",
           .validate_name = validate_network_name,
           .validate = validate_network,
+          .policy = check_network_policy,
           .apply = apply_network_change,
           .names = references_of_network,
           .held = {network_tables().acls, network_tables().zones, table::networks},

@@ -29,6 +29,7 @@ public:
   void add_addresses(address_request& into, const std::string& key) const;
   /// The address of that family that is entered for the NIC `key`; empty: none.
   std::string address_of(const std::string& key, int family) const;
+  std::string hwaddr_of(const std::string& key) const { return all_.contains(key) ? all_.at(key).host.hwaddr : ""; }
   /// All NICs, each with the key of its instance.
   std::vector<std::pair<std::string, dhcp_host>> all() const;
   /// All cards of an instance (by its key) go.

@@ -1,9 +1,11 @@
 #include "actors/config/instance_nics.hpp"
 #include "actors/networks/network_data.hpp"
+#include "actors/records/listener_records.hpp"
 #include "actors/records/network_status.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "messages/try.hpp"
 #include "net/eui64.hpp"
+#include "net/neighbors.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
@@ -87,6 +89,7 @@ void enter_host(const network_ptr& me, const driven_ptr& on, const attach_nic& r
 struct known_addresses {
   std::vector<dhcp_lease> leases;
   std::set<std::string> configured;
+  std::set<std::string> targeted = {}; // by forwards, whose traffic is meant for another instance
 };
 
 // Gives `host` a free address of that family. A network without DHCP leaves it empty, with a warning: the filter then
@@ -102,6 +105,8 @@ outcome<void> allocate_address(const network_data& me, const driven_network& on,
       request.taken.insert(lease.address);
   }
   me.hosts->add_addresses(request, host.key);
+  for (const auto& address : known.targeted)
+    if (std::ranges::count(request.preferred, address) == 0) request.taken.insert(address);
   auto chosen = on.service()->choose_address(on.network, request);
   if (chosen) {
     (family == AF_INET ? host.ipv4 : host.ipv6) = std::move(*chosen);
@@ -126,8 +131,10 @@ void allocate_and_enter(const network_ptr& me, const driven_ptr& on, const attac
       [&db = me->with.db, on, first]() -> outcome<known_addresses> {
         auto leases = on->service()->leases(on->network);
         if (!leases) return tl::unexpected{leases.error()};
-        return known_addresses{std::move(*leases),
-                               first ? configured_addresses(db.read(), on->network.id()) : std::set<std::string>{}};
+        known_addresses out{std::move(*leases), {}};
+        if (first) out.configured = configured_addresses(db.read(), on->network.id());
+        if (first) out.targeted = target_addresses(db.read(), on->network.id());
+        return out;
       },
       [me, on, request, promise](const outcome<known_addresses>& known) {
         if (!known) return promise.deliver(known.error());
@@ -228,8 +235,14 @@ void attach(const network_ptr& me, const attach_nic& request, const reply_promis
 void detach(const network_ptr& me, const std::string& key, const when_done& then) {
   store_port(me, key, std::nullopt, [me, key, on = me->now, then](const outcome<void>& removed) {
     if (!removed || !on) return then(removed);
-    on_blocking_thread(
-        me->self, me->with, [on, key] { return on->driver->detach(on->network, key); }, then);
+    // The host would else send the health checks of a UDP port into the void, and take the silence for health.
+    bool may_be_backend = me->hosts && me->applied && (!me->applied->listeners.empty() || !me->applied->peers.empty());
+    auto work = [on, key, link = me->link_index,
+                 hwaddr = may_be_backend ? me->hosts->hwaddr_of(key) : ""]() -> outcome<void> {
+      TRY(on->driver->detach(on->network, key));
+      return hwaddr.empty() ? outcome<void>{} : forget_neighbor(link, hwaddr);
+    };
+    on_blocking_thread(me->self, me->with, work, then);
   });
 }
 

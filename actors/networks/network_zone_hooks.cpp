@@ -1,4 +1,5 @@
 #include "actors/networks/dependent_kinds.hpp"
+#include "actors/networks/zone_contents.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
 #include "messages/network_zone.capnp.h"
@@ -17,13 +18,22 @@ outcome<void> check_zone_name(const resource_change& change) {
                                   std::to_string(zone_name_max) + " characters");
 }
 
-outcome<batch> admit_zone(const snapshot& now, const std::string& project, const std::string& name) {
-  auto config = project_config(now, project);
-  auto domains = words_of(lower(get(config, "restricted.networks.zones")));
-  auto covers = [&](auto& domain) { return is_within_domain(name, domain); };
-  if (is_true(get(config, "restricted")) && std::ranges::none_of(domains, covers))
+outcome<void> check_zone_policy(const snapshot&, const project_facts& in, capnp::DynamicStruct::Reader spec) {
+  auto zone = spec.as<schema::NetworkZone>();
+  auto covers = [&](const auto& domain) { return is_within_domain(text(zone.getName()), domain); };
+  if (is_true(get(in.config, "restricted")) &&
+      std::ranges::none_of(words_of(lower(get(in.config, "restricted.networks.zones"))), covers))
     return fail(fault::forbidden,
-                "Project \"" + project + "\" does not allow this network zone (restricted.networks.zones)");
+                "Project \"" + in.name + "\" does not allow this network zone (restricted.networks.zones)");
+  auto config = to_map(zone.getConfig());
+  for (const auto& peer : peers_without_notify(in.config, config))
+    if (config.contains("peers." + peer + ".port"))
+      return fail(fault::forbidden, "Project \"" + in.name + "\" does not allow NOTIFY to the peer " + peer +
+                                        ", whose address is not public (restricted.networks.zones.peers)");
+  return {};
+}
+
+outcome<batch> admit_zone(const snapshot& now, const std::string& name) {
   if (!zone_key(now, name).empty())
     return fail(fault::already_exists, "The network zone already exists, perhaps in another project");
   return in_turn_with_networks(now);
@@ -31,9 +41,7 @@ outcome<batch> admit_zone(const snapshot& now, const std::string& project, const
 
 outcome<void> apply_zone_change(resource_change& change) {
   if (change.creates())
-    change.plan.admit = [project = change.id.project, name = change.name()](const snapshot& now) {
-      return admit_zone(now, project, name);
-    };
+    change.plan.admit = [name = change.name()](const snapshot& now) { return admit_zone(now, name); };
   return apply_dependent(change);
 }
 
@@ -46,6 +54,7 @@ resource_hooks network_zone_hooks() {
           .example = R"({"name": "lxd.example.net", "config": {"dns.nameservers": "ns1.example.net"}})",
           .keys = zone_keys(),
           .validate_name = check_zone_name,
+          .policy = check_zone_policy,
           .apply = apply_zone_change,
           .on_all_members = true};
 }

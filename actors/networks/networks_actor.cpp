@@ -4,8 +4,10 @@
 #include "actors/networks/host_watch.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/networks/setup_reader.hpp"
+#include "actors/records/listener_records.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/network_status.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "net/bridge/fan.hpp"
 #include "persist/tables.hpp"
@@ -71,6 +73,8 @@ dependents dependents_of(const snapshot& records, table where, const std::string
     return {.networks = networks_where(records, [&](auto& it) { return it.id() == id && !is_ovn(it); }), .bgp = true};
   if (where == table::members)
     return {.networks = networks_where(records, [](auto& it) { return is_fan(it.config); }), .zones = true};
+  if (where == table::network_status && key == status_key(id, status_kind::name) && has_named_targets(records, id))
+    return {{id}, true, true};
   if (where == table::reports) return dependents_of_report(records, key);
   return {.zones = true, .bgp = where == table::config || where == table::networks || where == table::network_status};
 }

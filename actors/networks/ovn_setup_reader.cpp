@@ -3,6 +3,8 @@
 #include "actors/networks/network_hosts.hpp"
 #include "actors/networks/setup_reader.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/project_homes.hpp"
+#include "actors/records/provider_rules.hpp"
 #include "messages/try.hpp"
 #include "net/names.hpp"
 
@@ -52,15 +54,17 @@ public:
       : records_{records}, to_{to}, families_{ovn_families(to.network)} {}
 
   void add(const std::string& key, const ovn_port& port) {
+    auto options = rules_in(network_id::of_key(key).project).imposed_on(port.options, to_.network.project);
     ovn_nic nic{key,
                 hostname_on(records_, to_.network, key),
                 port.hwaddr,
                 port.addresses,
                 port.routes(false),
                 port.routes(true),
-                policy_of_nic(records_, to_.network, port.options),
+                policy_of_nic(records_, to_.network, options),
                 chassis_for(port),
                 port.active};
+    nic.rates = {rate_limit_of(options, "limits.egress"), rate_limit_of(options, "limits.ingress")};
     if (auto parent = get(port.options, "nested"); !parent.empty()) {
       nic.parent_port = parent_port_of(records_, to_, key, parent);
       nic.vlan = get(port.options, "vlan");
@@ -72,8 +76,7 @@ public:
     auto own = nic.addresses;
     for (auto* routes : {&nic.routes, &nic.external_routes}) own.insert(own.end(), routes->begin(), routes->end());
     inside_.insert(inside_.end(), own.begin() + std::ssize(nic.addresses), own.end());
-    if (has_acl_keys(port.options))
-      to_.acls.ports.push_back({acl_port_key(key), {}, addresses_of(own, true), nic.policy});
+    if (has_acl_keys(options)) to_.acls.ports.push_back({acl_port_key(key), {}, addresses_of(own, true), nic.policy});
     to_.nics.push_back(std::move(nic));
   }
 
@@ -83,6 +86,12 @@ public:
   }
 
 private:
+  const provider_rules& rules_in(const std::string& project) {
+    auto [known, is_new] = rules_.try_emplace(project);
+    if (is_new) known->second = provider_rules::of(project_config(records_, project));
+    return known->second;
+  }
+
   static std::string acl_port_key(const std::string& nic) {
     auto [project, name] = network_id::of_key(nic);
     return instance_key(project, name) + '.' + nic.substr(nic.rfind('/') + 1);
@@ -108,6 +117,7 @@ private:
   std::vector<ovn_family> families_;
   std::vector<cidr> inside_;
   std::map<member_id, std::string> chassis_;
+  std::map<std::string, provider_rules> rules_;
 };
 
 std::vector<std::string> gateways_of(const snapshot& records, const std::string& uplink) {

@@ -1,6 +1,9 @@
 #include "actors/networks/ovn_steps.hpp"
 
 #include "actors/records/network_records.hpp"
+#include "actors/records/project_homes.hpp"
+#include "actors/records/provider_rules.hpp"
+#include "actors/records/records.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
@@ -24,6 +27,9 @@ std::vector<network_id> ovn_dependents(const snapshot& records, const record_key
   std::vector<managed_network> found;
   if (where == tables.acls || where == tables.address_sets) {
     found = ovn_networks_in(records, id.project);
+    for (const auto& project : id.project == "default" ? keys_of(records, table::projects) : std::vector<std::string>{})
+      if (project != "default" && !provider_rules::of(project_config(records, project)).acls.empty())
+        std::ranges::move(ovn_networks_in(records, project), std::back_inserter(found));
   } else if (where == table::networks || where == tables.forwards || where == tables.load_balancers ||
              where == tables.peers) {
     if (auto network = ovn_network(records, id))

@@ -32,9 +32,7 @@ std::vector<std::string> allowed_uplinks(const snapshot& records, const std::str
 outcome<void> check_uplink_allowed(const snapshot& records, const managed_network& wanted) {
   auto name = uplink_name(wanted);
   if (name.empty() || std::ranges::count(allowed_uplinks(records, wanted.project), name) > 0) return {};
-  if (is_true(get(project_config(records, wanted.project), "restricted")))
-    return fail(fault::forbidden, "Project \"" + wanted.project + "\" does not allow the uplink \"" + name +
-                                      "\" (restricted.networks.uplinks)");
+  TRY(check_granted(project_config(records, wanted.project), wanted, {}));
   return fail(fault::invalid, "The uplink \"" + name + "\" must be a bridge or a physical network in project default");
 }
 

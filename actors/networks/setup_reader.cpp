@@ -1,6 +1,7 @@
 #include "actors/networks/setup_reader.hpp"
 
 #include "actors/networks/ovn_setup_reader.hpp"
+#include "actors/records/listener_records.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
 #include "messages/try.hpp"
@@ -102,17 +103,21 @@ address_list addresses_of(const std::vector<cidr>& subnets, bool whole) {
 acl_policy policy_of_nic(const snapshot& records, const managed_network& network, const config_map& options) {
   auto out = policy_of(network.config, options);
   std::erase_if(out.acls,
-                [&](auto& name) { return !records.get(network_tables().acls, in_project(network.project, name)); });
+                [&](auto& name) { return !records.get(network_tables().acls, acl_key(network.project, name)); });
   return out;
 }
 
 outcome<void> read_acls(const snapshot& records, const std::string& project, acl_setup& acls) {
   auto names = acls.policy.acls;
   for (auto& port : acls.ports) std::ranges::copy(port.policy.acls, std::back_inserter(names));
-  subject_reader subjects{[&](auto& name) { return resolve_subject(records, project, acls, name); }};
+  auto reader_in = [&](const std::string& home) {
+    return subject_reader{[&, home](auto& name) { return resolve_subject(records, home, acls, name); }, home};
+  };
+  auto own = reader_in(project), of_provider = reader_in("default");
   for (auto& name : names) {
     if (acls.acls.contains(name)) continue;
-    auto acl = load<schema::NetworkAcl>(records, network_tables().acls, in_project(project, name));
+    auto acl = load<schema::NetworkAcl>(records, network_tables().acls, acl_key(project, name));
+    auto& subjects = name.find('/') == std::string::npos ? own : of_provider;
     if (!acl) return fail(fault::invalid, "Network ACL \"" + name + "\" does not exist");
     acls.acls[name] = TRY(acl->read([&](auto it) { return parse_acl(it, subjects); }));
   }
@@ -120,16 +125,20 @@ outcome<void> read_acls(const snapshot& records, const std::string& project, acl
 }
 
 outcome<std::vector<address_listener>> own_listeners(const snapshot& records, const network_id& id) {
+  return listeners_on(records, id, ovn_network(records, id) ? 0 : own_number(records));
+}
+
+outcome<std::vector<address_listener>> listeners_on(const snapshot& records, const network_id& id, uint32_t member) {
   std::vector<address_listener> out;
-  auto member = ovn_network(records, id) ? 0 : own_number(records);
   TRY(add_listeners<schema::NetworkForward>(records, network_tables().forwards, id, member, parse_forward, out));
   TRY(add_listeners<schema::NetworkLoadBalancer>(records, network_tables().load_balancers, id, member,
                                                  parse_load_balancer, out));
+  resolve_targets(records, id, member, out);
   for (auto& listener : out) {
     if (!listener.check) continue;
     auto health = backend_health(records, member, id, listener.address);
     for (auto& entry : listener.ports)
-      for (auto& target : entry.targets) target.offline = get(health, entry.health_key(target)) == "offline";
+      for (auto& target : entry.targets) target.offline |= get(health, entry.health_key(target)) == "offline";
   }
   return out;
 }
@@ -154,8 +163,16 @@ outcome<network_setup> read_setup(const snapshot& records, const network_driver&
     for (auto& member : all_members(records))
       member.id == own_member(records) ? void(out.address = host_of(member.address))
                                        : add_fan_peer(records, out, member);
+  if (auto fan = plan_fan(out)) {
+    std::vector<cidr> relays;
+    for (const auto& peer : fan->peers) relays.push_back(peer.relay());
+    out.acls.relays = addresses_of(relays, false);
+  }
   TRY(read_acls(records, id.project, out.acls));
   out.listeners = TRY(own_listeners(records, id));
+  if (out.acls.filters() && is_fan(out.network.config))
+    for (const auto& peer : out.peers)
+      std::ranges::copy(TRY(listeners_on(records, id, peer.network.member)), std::back_inserter(out.peer_listeners));
   return out;
 }
 

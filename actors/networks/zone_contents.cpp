@@ -5,8 +5,10 @@
 #include "actors/records/network_status.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "actors/records/project_homes.hpp"
+#include "backends/web/public_address.hpp"
 #include "net/bridge/fan.hpp"
 #include "net/names.hpp"
+#include "net/socket_address.hpp"
 #include "net/zones/zone.hpp"
 #include "runtime/base/sha256.hpp"
 #include "runtime/base/text.hpp"
@@ -99,6 +101,8 @@ zone_drafts draft_zones(const snapshot& records) {
     auto config = load<schema::NetworkZone>(records, network_tables().zones, key)->read([](auto it) {
       return to_map(it.getConfig());
     });
+    for (const auto& peer : peers_without_notify(project_config(records, project), config))
+      config["peers." + peer + ".port"] = "0";
     auto& zone = out[name] = {project, std::move(config)};
     records.scan(network_tables().zone_records, key + '/', [&, &in = name](std::string_view, std::string_view bytes) {
       auto lines = message<schema::NetworkZoneRecord>::from_bytes(bytes).read(
@@ -121,6 +125,17 @@ std::vector<std::string> zones_of_network(const config_map& config, std::string_
   std::vector<std::string> out;
   for (std::string_view each : {"dns.zone.forward", "dns.zone.reverse.ipv4", "dns.zone.reverse.ipv6"})
     if (key.empty() || key == each) std::ranges::copy(words_of(lower(get(config, each))), std::back_inserter(out));
+  return out;
+}
+
+std::vector<std::string> peers_without_notify(const config_map& project, const config_map& zone) {
+  std::vector<std::string> out;
+  if (!is_true(get(project, "restricted"))) return out;
+  auto allowed = address_list_of(words_of(get(project, "restricted.networks.zones.peers")));
+  for (const auto& [peer, keys] : named_sections(zone, "peers."))
+    if (auto address = parse_ip(get(keys, "address"));
+        address && !contains(allowed, *address) && !is_public_address(ip_socket_address{*address, 0}.raw()))
+      out.push_back(peer);
   return out;
 }
 

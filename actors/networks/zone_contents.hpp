@@ -22,4 +22,7 @@ outcome<std::string> custom_record_lines(std::string_view zone, schema::NetworkZ
 /// The lower-case names of the zones in the network's config under one key, or under all three.
 std::vector<std::string> zones_of_network(const config_map& config, std::string_view key = {});
 
+/// The names of the zone's peers to which the server sends nothing on behalf of a project with this config.
+std::vector<std::string> peers_without_notify(const config_map& project, const config_map& zone);
+
 } // namespace troupe

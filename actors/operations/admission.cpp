@@ -1,4 +1,5 @@
 #include "actors/operations/admission.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 
@@ -20,6 +21,16 @@ outcome<batch> admission::judge(const snapshot& now, batch commit) {
 bool admission::is_outdated(const snapshot& now, const batch& commit, const error& refusal) const {
   return refusal.code == fault::precondition && admit_ && judgements_ < judgements_max &&
          std::ranges::all_of(commit.conditions, [&](auto& one) { return now.get(one.where, one.key) == one.value; });
+}
+
+void also_admit(saga& plan, std::function<outcome<batch>(const snapshot& now)> check) {
+  plan.admit = [first = std::move(plan.admit), second = std::move(check)](const snapshot& now) -> outcome<batch> {
+    auto all = TRY(first ? first(now) : batch{});
+    auto more = TRY(second(now));
+    all.conditions.insert(all.conditions.end(), more.conditions.begin(), more.conditions.end());
+    all.writes.insert(all.writes.end(), more.writes.begin(), more.writes.end());
+    return all;
+  };
 }
 
 } // namespace troupe

@@ -4,6 +4,7 @@
 #include "actors/operations/job_kinds.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/caller.hpp"
+#include "actors/records/project_shares.hpp"
 #include "runtime/invariant.hpp"
 
 namespace troupe {
@@ -106,7 +107,8 @@ void job_set::cancel(const std::string& id) {
 
 void job_set::run(active_entry entry, const operation_record& record, principal caller, job_body body) {
   entry->id = id_of(record);
-  caller.level = trust::full;
+  // A tenant's restore learns only from the backup what it will change, and is authorized then.
+  if (!is_tenant(caller) || !entry->kind.starts_with("backup_job.")) caller.level = trust::full;
   header head{.who = std::move(caller),
               .project = record.read([](auto op) { return text(op.getProject()); }),
               .parent = entry->id};

@@ -3,10 +3,13 @@
 #include "actors/operations/operation_log.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/saga_owners.hpp"
+#include "actors/operations/step_turns.hpp"
+#include "actors/operations/tenant_admission.hpp"
 #include "actors/operations/unstored_results.hpp"
 #include "actors/records/event_cause.hpp"
 #include "actors/records/records.hpp"
 #include "actors/records/visibility.hpp"
+#include "messages/try.hpp"
 #include "runtime/test_points.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -34,7 +37,13 @@ void put_on_disk(const operation_ptr& op, batch what, std::function<void()> then
          [then, otherwise](const outcome<void>& done) { done ? then() : otherwise(done.error()); });
 }
 
-outcome<batch> admitted(const operation_ptr& op) { return op->admit.judge(op->with.db.read(), op->commit); }
+outcome<batch> admitted(const operation_ptr& op) {
+  op->claim.reset();
+  auto change = TRY(op->admit.judge(op->with.db.read(), op->commit));
+  if (op->record.read([&](auto it) { return counts_records(op->head->who, view(it.getKind())); }))
+    op->claim = TRY(op->with.shares->claim_records(op->with.db.read(), change.writes));
+  return change;
+}
 
 bool judge_again(const operation_data& op, const error& why) {
   return op.admit.is_outdated(op.with.db.read(), op.commit, why);
@@ -46,10 +55,14 @@ caf::actor performer_of(const operation_ptr& op, const saga_step& step) {
 
 void perform(const operation_ptr& op, const saga_step& step, std::function<void(const step_result&)> then,
              on_error otherwise) {
-  ask<step_done>(op->self, performer_of(op, step), step_act{id_of(op->record), op->head, step, op->input},
-                 [then, otherwise](const outcome<step_done>& done) {
-                   done ? then({decode((*done)->getMore()), to_map((*done)->getMetadata())}) : otherwise(done.error());
-                 });
+  auto ended = [op, then, otherwise](const outcome<step_done>& done) {
+    op->turn.reset();
+    done ? then({decode((*done)->getMore()), to_map((*done)->getMetadata())}) : otherwise(done.error());
+  };
+  in_turn(op, step, [op, &step, ended] {
+    if (op->cancel_asked) return ended(fail(fault::cancelled, "The operation was cancelled"));
+    ask<step_done>(op->self, performer_of(op, step), step_act{id_of(op->record), op->head, step, op->input}, ended);
+  });
 }
 
 void take_back(const operation_ptr& op, const saga_step& step, std::function<void()> then, on_error otherwise) {
@@ -109,6 +122,7 @@ void commit_now(operation_ptr op) {
   put_on_disk(
       op, std::move(*change),
       [op, over, next] { // not earlier: who looks meanwhile must not be told of a success that is not on disk
+        op->claim.reset();
         fails_at(op, moment::committed);
         op->record = next;
         over ? leave(op, true) : run_after(op, 0);
@@ -281,6 +295,7 @@ answers<void> cancel(const operation_ptr& op) {
   put_on_disk(
       op, std::move(change), [promise]() mutable { promise.deliver(); },
       [promise](const error& why) mutable { promise.deliver(why); });
+  if (stop_waiting(op)) return promise;
   auto& step = op->before[op->at];
   if (how != effect::AFTER_STEP)
     send(op->self, op->with.find(find_step_kind(step.kind)->performer), step_interrupt{id_of(op->record), step});
@@ -322,6 +337,7 @@ void accept_and_commit(operation_ptr op) {
   put_on_disk(
       op, std::move(*change),
       [op, over, next] {
+        op->claim.reset();
         fails_at(op, moment::committed);
         op->accepted.deliver(op->record);
         op->record = next;

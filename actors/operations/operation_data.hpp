@@ -12,6 +12,8 @@ namespace troupe::running_operation {
 
 enum class phase : uint8_t { before, committing, undoing, after, ending };
 
+struct step_turn;
+
 struct operation_data {
   services& with;
   caf::event_based_actor* self;
@@ -34,6 +36,8 @@ struct operation_data {
   unsigned tries_in_a_row = 0; // of a step whose performer failed at it
   bool recovered = false;      // what was done until now, an earlier daemon did
   settled_bytes settled = {};
+  std::shared_ptr<void> claim = {}; // of its records, during the commit
+  std::shared_ptr<step_turn> turn = {};
 };
 using operation_ptr = std::shared_ptr<operation_data>;
 

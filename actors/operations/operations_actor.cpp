@@ -13,6 +13,7 @@
 #include "actors/operations/pins.hpp"
 #include "actors/operations/saga_demands.hpp"
 #include "actors/operations/saga_owners.hpp"
+#include "actors/operations/tenant_admission.hpp"
 #include "actors/operations/unstored_results.hpp"
 #include "actors/records/event_cause.hpp"
 #include "actors/records/members.hpp"
@@ -47,6 +48,7 @@ struct operations_data {
   std::set<std::string> recovering;
   std::map<std::string, std::pair<std::string, bool>> parents; // by child; and whether they show its text, too
   std::map<std::string, finish_live> endings;                  // of live operations, in case their actors fail
+  std::map<std::string, std::pair<std::shared_ptr<const header>, share_claim>> requests; // of those that run
 };
 using operations_ptr = std::shared_ptr<operations_data>;
 
@@ -145,9 +147,10 @@ operation_record with_ancestors(const operations_ptr& all, const operation_recor
   return changed(record, [&](schema::Operation::Builder op) { fill(op.initAncestors(count(ancestors)), ancestors); });
 }
 
-caf::actor begin(const operations_ptr& all, const std::shared_ptr<const saga>& what) {
+caf::actor begin(const operations_ptr& all, const std::shared_ptr<const saga>& what, const share_claim& claim) {
   auto [id, location] = new_operation_id(all->with);
   auto record = with_ancestors(all, make_record(*what, id, location), *what->head, false);
+  all->requests[id] = {what->head, claim};
   if (what->owner) all->with.owners->add(id, what->owner);
   return all->running.start(
       id,
@@ -204,13 +207,15 @@ answers<operation_record> begin_or_refuse(const operations_ptr& all, const begin
   if (!plan) return plan.error();
   auto& what = **plan;
   if (!saga_kinds().contains(what.kind)) return error{fault::internal, "Unknown saga kind: " + what.kind};
+  auto claim = admit_saga(all->with, what);
+  if (!claim) return claim.error();
   if (what.head->plan) return forecast(all, what);
   all->unstored.store_all(); // or a restart would undo those operations again, on top of this one
   if (all->running.all().size() >= running_max)
     return error{fault::busy, "Too many operations are running; try again later"};
   if (auto before = unfinished_of(all, what.entity); before && !is_forced_stop(what))
     return refuse_until_settled(all, *before);
-  return hand_over(all->self, begin(all, *plan), request);
+  return hand_over(all->self, begin(all, *plan, *claim), request);
 }
 
 // A job must be known after a crash, so it begins only when it is stored.
@@ -218,6 +223,7 @@ operation_promise begin_when_stored(const operations_ptr& all, const operation_r
   operation_promise promise = promise_of(all->self);
   all->starts.store(record, [all, record, promise](const outcome<void>& done) {
     if (!done) all->parents.erase(id_of(record));
+    if (!done) all->requests.erase(id_of(record));
     if (done && !all->running.find(id_of(record))) run_live(all, record);
     answer(promise, done.map([&] { return record; }));
   });
@@ -227,8 +233,13 @@ operation_promise begin_when_stored(const operations_ptr& all, const operation_r
 // A token is looked up in the database, and a client may use it as soon as it has it.
 answers<operation_record> begin_listed(const operations_ptr& all, const begin_live& request) {
   if (auto good = check_live_demands(all->with.db.read(), *request.head); !good) return good.error();
+  bool is_stream = request.type == schema::Operation::Class::WEBSOCKET && !find_job_kind(request.kind);
+  auto claim =
+      admit_operation(all->with, *request.head, request.kind, is_stream ? shares::streams : shares::operations);
+  if (!claim) return claim.error();
   auto [id, location] = new_operation_id(all->with);
   auto record = with_ancestors(all, make_record(request, id, location), *request.head, true);
+  all->requests[id] = {request.head, *claim};
   if (find_job_kind(request.kind)) return begin_when_stored(all, record);
   all->starts.store(record);
   run_live(all, record, request.owner);
@@ -292,6 +303,15 @@ reply_promise<void> cancel(const operations_ptr& all, const cancel_operation& re
   });
 }
 
+// An operation that can no longer be cancelled ends as it would have.
+void cancel_revoked(const operations_ptr& all, const std::string& user) {
+  for (const auto& [id, request] : all->requests)
+    if (const auto& head = *request.first;
+        head.who.username == user && head.parent.empty() && head.is_revoked && head.is_revoked())
+      if (auto child = all->running.find(id))
+        ask<void>(all->self, child, cancel_operation{id, internal_header()}, [](const outcome<void>&) {});
+}
+
 // Any message makes the parent sum up its children again.
 void pass_on_progress(const operations_ptr& all, const operation_progress& progress) {
   if (auto child = all->running.find(progress->getId())) send(all->self, child, progress);
@@ -308,6 +328,7 @@ void over(const operations_ptr& all, const std::string& id, const operation_reco
   all->recovering.erase(id);
   all->parents.erase(id);
   all->endings.erase(id);
+  all->requests.erase(id);
   auto entity = entity_of(record);
   if (!is_settled(record))
     all->unfinished.emplace(entity, id);
@@ -327,6 +348,7 @@ void take_up_ended(const operations_ptr& all, const std::string& id, bool has_fa
     return take_up(all, id);
   all->recovering.erase(id);
   all->running.forget(id);
+  all->requests.erase(id);
   notify_owner(all, id);
   if (auto record = stored(all, id)) over(all, id, *record);
 }
@@ -400,6 +422,7 @@ caf::behavior operations(caf::event_based_actor* self, services& with) {
       },
       [all](const find_operation& request) { return find(all, request); },
       [all](const cancel_operation& request) { return cancel(all, request); },
+      [all](const permissions_narrowed& of) { cancel_revoked(all, of.user); },
       [all](const result_unstored& result) { all->unstored.keep(result); },
       [all](const operation_over& last) { over(all, id_of(last.body), last.body); },
       [self](const keep_pins& kept) { send_later(self, kept.time, kept_pins{kept.pins}); },

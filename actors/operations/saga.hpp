@@ -63,6 +63,8 @@ struct saga {
 };
 
 bool can_be_cancelled(const saga& plan);
+/// Adds a check, with its conditions and writes, to those that the plan already runs at its commit.
+void also_admit(saga& plan, std::function<outcome<batch>(const snapshot& now)> check);
 
 /// What a step adds to the saga's commit and to the operation's metadata. After the commit, `more` is committed by
 /// itself.

@@ -64,6 +64,13 @@ struct ovn_acl_log::reader {
     if (!change.events.empty()) post(with.find(role::store), propose{change});
   }
 
+  static void add_hit_of_provider(batch& into, const snapshot& records, const network_id& on, const std::string& hash,
+                                  acl_hit hit, const packet& what) {
+    for (const auto& key : keys_of(records, network_tables().acls, "default/"))
+      if (ovn_acl_name::of_acl(key) == hash) hit.acl = network_id::of_key(key).name;
+    if (!hit.acl.empty()) into.events.push_back(acl_hit_event({"default", on.key()}, hit, what));
+  }
+
   void add_event(batch& into, const ovn_logged_packet& logged) {
     auto records = with.db.read();
     auto owner = ovn_owner(records);
@@ -79,6 +86,8 @@ struct ovn_acl_log::reader {
       if (auto acl = network_id::of_key(key).name; ovn_acl_name::of_acl(acl) == name->acl_hash) hit.acl = acl;
     if (hit.acl.empty() == name->acl_hash.empty())
       into.events.push_back(acl_hit_event(network->second, hit, logged.what));
+    else
+      add_hit_of_provider(into, records, network->second, name->acl_hash, hit, logged.what);
   }
 };
 

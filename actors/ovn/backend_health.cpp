@@ -41,6 +41,7 @@ void plan_balancer_health(batch& into, const snapshot& records, const network_id
   config_map now;
   for (auto& entry : listener.ports)
     for (auto& target : entry.targets) {
+      if (!target.has_address()) continue;
       auto key = entry.health_key(target), status = reader.status_of(entry, target);
       if (status.empty()) status = get(before, key);
       if (status.empty() || !now.emplace(key, status).second || status == get(before, key)) continue;

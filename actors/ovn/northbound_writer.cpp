@@ -4,6 +4,7 @@
 #include "actors/networks/dependent_kinds.hpp"
 #include "actors/networks/ovn_setup_reader.hpp"
 #include "actors/ovn/ovn_data.hpp"
+#include "actors/records/network_records.hpp"
 #include "net/ovn/northbound_rows.hpp"
 
 namespace troupe {
@@ -21,6 +22,7 @@ struct writer_scope {
   std::set<network_id> networks;
   std::set<std::string> prefixes;
   bool all;
+  std::set<network_id> written_sets = {};
 };
 
 // A peer's routes follow the network's NICs, and so does each ACL that names a peer.
@@ -33,6 +35,32 @@ std::set<network_id> with_peers(const snapshot& records, std::set<network_id> ne
   return networks;
 }
 
+bool is_address_set(const network_id& id) { return id.name.starts_with('$'); }
+
+// OVN has the address sets of each project with OVN networks, and those of default, whose ACLs other projects impose.
+void plan_address_sets(writer_plan& out, const snapshot& records, writer_scope& scope) {
+  std::set<std::string> projects{"default"};
+  std::set<network_id> wanted;
+  for (const auto& id : scope.networks) projects.insert(id.project);
+  for (const auto& project : projects)
+    if (auto keys = keys_of(records, network_tables().address_sets, project + '/');
+        !keys.empty() && !ovn_networks_in(records, project == "default" ? "" : project).empty())
+      for (const auto& key : keys) wanted.insert({project, '$' + network_id::of_key(key).name});
+  for (const auto& id : scope.written_sets)
+    if (auto prefix = ovn_names{scope.owner, id}.prefix; projects.contains(id.project) && !wanted.contains(id))
+      out.emplace(prefix, planned_network{{}, wanted_rows{prefix}});
+  for (const auto& id : wanted) {
+    if (scope.written_sets.contains(id) && !scope.networks.contains(id) && !scope.all) continue;
+    auto set = *load<schema::NetworkAddressSet>(records, network_tables().address_sets,
+                                                in_project(id.project, id.name.substr(1)));
+    auto rows = address_set_rows({scope.owner, id},
+                                 address_list_of(set.read([](auto it) { return to_vector(it.getAddresses()); })));
+    auto digest = rows.digest();
+    out.insert_or_assign(ovn_names{scope.owner, id}.prefix, planned_network{id, std::move(rows), digest});
+  }
+  std::erase_if(scope.networks, [&](const auto& id) { return wanted.contains(id); });
+}
+
 writer_plan plan_networks(const snapshot& records, writer_scope scope) {
   if (scope.all || !scope.prefixes.empty())
     for (auto& network : ovn_networks_in(records))
@@ -41,6 +69,7 @@ writer_plan plan_networks(const snapshot& records, writer_scope scope) {
   writer_plan out;
   if (ovn_owner(records) != scope.owner) return out;
   for (auto& prefix : scope.prefixes) out.emplace(prefix, planned_network{{}, wanted_rows{prefix}});
+  plan_address_sets(out, records, scope);
   for (auto& id : with_peers(records, scope.networks)) {
     auto prefix = ovn_names{scope.owner, id}.prefix;
     auto network = ovn_network(records, id);
@@ -68,6 +97,8 @@ writer_scope take_scope(ovn_data& me) {
     else
       out.prefixes.insert(prefix);
   for (auto& [id, why] : me.refused) out.networks.insert(id);
+  for (const auto& [prefix, it] : me.written)
+    if (is_address_set(it.first)) out.written_sets.insert(it.first);
   return out;
 }
 
@@ -125,6 +156,7 @@ private:
     if (it.id.name.empty()) return void(me_->written.erase(prefix));
     auto before = std::exchange(me_->written[prefix], {it.id, it.digest});
     if (differences == 0 || before.second != it.digest) return;
+    if (is_address_set(it.id)) return log().warn("The address set {} was repaired in OVN", it.id.key());
     header head;
     head.project = it.id.project;
     config_map context{{"repairs", "restored " + std::to_string(differences) + " rows in OVN"}};

@@ -94,6 +94,8 @@ void follow_record(const ovn_ptr& me, const snapshot& records, const record_key&
   if (where == table::config) me->chassis->request_soon();
   if (where == network_tables().load_balancers) me->upkeep->request_soon();
   if (where == network_tables().peers) mark_all_stale(me); // a deleted one no longer names its target
+  if (auto id = network_id::of_key(key); where == network_tables().address_sets)
+    mark_stale(me, {{id.project, '$' + id.name}});
   if (where == table::networks) mark_stale(me, {network_id::of_key(key)});
   if (me->writes) mark_stale(me, ovn_dependents(records, changed));
 }

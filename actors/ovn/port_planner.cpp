@@ -1,7 +1,9 @@
 #include "actors/ovn/port_planner.hpp"
 
 #include "actors/networks/dependent_kinds.hpp"
+#include "actors/projects/firewall_share.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/network_records.hpp"
 #include "net/eui64.hpp"
 
 namespace troupe {
@@ -101,6 +103,8 @@ outcome<void> port_planner::check_external_routes(const std::string& nic, const 
 // A copy with the MAC address of its original also gets the original's dynamic addresses.
 outcome<void> port_planner::take(const std::string& nic, ovn_port port, bool displaces) {
   TRY(check_port_fits(network_, port, reserved_));
+  if (auto acls = acl_names(port.options); !ports_.contains(nic) || acls != acl_names(ports_.at(nic).options))
+    TRY(check_firewall_share(records_, network_.id(), acls));
   auto rivals = rivals_of(nic, port);
   auto preferred = std::exchange(port.addresses, {});
   for (auto& [other, what] : rivals) {

@@ -9,6 +9,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/placement_groups.hpp"
+#include "actors/records/project_shares.hpp"
 #include "actors/records/shared_pools.hpp"
 #include "messages/may_read.hpp"
 #include "messages/try.hpp"
@@ -34,6 +35,7 @@ resolved_instance resolve(const snapshot& records, const instance_draft& wanted,
   if (replaced) out.before = replaced->read([&](auto spec) { return expand(records, spec); });
   out.is_snapshot = wanted.name.empty();
   out.carried_over = wanted.carried_over;
+  out.by_provider = wanted.by_provider;
   out.arriving_disks = wanted.arriving_disks;
   return out;
 }
@@ -134,6 +136,12 @@ outcome<project_use> judge(const resolved_instance& it) {
   if (auto good = check_with_arriving_disks(it); !good) return tl::unexpected{good.error()};
   auto use = judge(it.project, it.type, it.effective);
   if (!use || it.is_snapshot) return use;
+  static const expansion nothing;
+  const auto& before = it.before && it.before->project == it.project.name ? *it.before : nothing;
+  if (get(before.config, mounted_types_key) != get(it.effective.config, mounted_types_key))
+    TRY(check_mounts_allowed(it.project, it.effective.config));
+  TRY(check_rules_enforceable(it.records, it.project, it.effective));
+  if (!it.by_provider) TRY(check_no_target_taken(it.records, it.project, it.effective.devices, before.devices));
   if (it.type == schema::InstanceType::CONTAINER) TRY(check_sizes_enforced(it.records, it.project, it.root("pool")));
   if (auto group = placement_group_key(it.project.name, it.effective.config);
       !group.empty() && !find_placement_group(it.records, group))
@@ -143,6 +151,7 @@ outcome<project_use> judge(const resolved_instance& it) {
 }
 
 outcome<admitted_instance> admit(const snapshot& records, const principal& who, instance_draft wanted) {
+  wanted.by_provider = !acts_for_tenant(who);
   auto replaced = replaced_by(records, wanted);
   auto resolved = resolve(records, wanted, replaced);
   admitted_instance it{std::move(resolved), std::move(wanted)};

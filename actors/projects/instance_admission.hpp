@@ -19,6 +19,7 @@ struct instance_draft {
   bool snapshots = false, backups = false;      // whether it brings some into the project
   bool carried_over = false;                    // its settings come from a copy, migration, backup or snapshot
   std::vector<std::string> arriving_disks = {}; // devices whose custom volumes do not exist yet
+  bool by_provider = false;                     // `admit` sets it
 };
 
 /// A draft with all that one snapshot of the database knows of it, looked up once. Judges and planners read this
@@ -30,7 +31,7 @@ struct resolved_instance {
   expansion effective = {};             // with the profiles applied
   std::optional<expansion> before = {}; // the same of the record whose place it takes
   bool is_snapshot = false;
-  bool carried_over = false; // these two are as in the draft
+  bool carried_over = false, by_provider = false; // these three are as in the draft
   std::vector<std::string> arriving_disks = {};
 
   /// An option of its root disk: "pool", "size". Only after `judge`, which finds out that there is one.

@@ -1,5 +1,7 @@
 #include "actors/projects/ovn_nics.hpp"
 
+#include "actors/projects/firewall_share.hpp"
+#include "actors/records/cluster_features.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/network_records.hpp"
 #include "messages/try.hpp"
@@ -53,7 +55,11 @@ outcome<void> check_ovn_nic(const snapshot& records, const expansion& effective,
   auto network = ovn_network(records, network_of_nic(records, effective.project, nic.config));
   if (!network || nic.config == had) return {};
   auto wanted = wanted_port(nic.config, nic.hwaddr);
+  if (std::ranges::any_of(wanted.options, [](const auto& one) { return one.first.starts_with("limits."); }) &&
+      !all_members_have_format(records, tenancy_format))
+    return fail(fault::unsupported, "a rate limit on OVN needs all cluster members to be upgraded");
   TRY(check_port_fits(*network, wanted, reserved_addresses(records, *network)));
+  if (acl_names(nic.config) != acl_names(had)) TRY(check_firewall_share(records, network->id(), acl_names(nic.config)));
   return may_share ? outcome<void>{} : check_beside_ports(records, effective.project, *network, nic, wanted, had);
 }
 
@@ -62,7 +68,7 @@ outcome<void> check_ovn_nic(const snapshot& records, const expansion& effective,
 ovn_port wanted_port(const config_map& device, const std::string& hwaddr) {
   ovn_port out{.hwaddr = lower(hwaddr), .options = device};
   std::erase_if(out.options, [](auto& entry) {
-    return entry.second.empty() || !matches_key("ipv4. ipv6. nested security.acls* vlan", entry.first);
+    return entry.second.empty() || !matches_key("ipv4. ipv6. limits. nested security.acls* vlan", entry.first);
   });
   return out;
 }

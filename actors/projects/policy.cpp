@@ -2,7 +2,10 @@
 
 #include "actors/config/device_options.hpp"
 #include "actors/config/project_keys.hpp"
+#include "actors/records/listener_records.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/ovn_records.hpp"
+#include "actors/records/provider_rules.hpp"
 #include "backends/instance/id_maps.hpp"
 #include "backends/storage/ceph/ceph_disks.hpp"
 #include "messages/api_errors.hpp"
@@ -38,7 +41,7 @@ outcome<void> judge_key(const judged& what, const std::string& key, const std::s
   if (!row) return refuse(what, "Config key \"" + key + '"', {});
   if (row->tenant_safe || row->key == "security.privileged" || has_no_effect(*row, value)) return {};
   if (row->rule.empty()) return refuse(what, "Config key \"" + key + '"', {});
-  if (what.rule(row->rule) == "allow") return {};
+  if (has_word("allow full", what.rule(row->rule))) return {};
   if (key == "raw.idmap" && !leaves_ranges(value, what.rule("restricted.idmap.uid"), what.rule("restricted.idmap.gid")))
     return {};
   return refuse(what, "Config key \"" + key + '"', row->rule);
@@ -171,7 +174,8 @@ outcome<project_use> judge(const project_facts& in, schema::InstanceType type, c
 }
 
 outcome<void> check_profile_allowed(const project_facts& in, const expansion& profile) {
-  return judge_effect({in, profile}, true);
+  TRY(judge_effect({in, profile}, true));
+  return check_mounts_allowed(in, profile.config);
 }
 
 outcome<void> check_profiles_stay_allowed(const snapshot& records, const project_facts& before,
@@ -186,6 +190,50 @@ outcome<void> check_profiles_stay_allowed(const snapshot& records, const project
     return good.has_value();
   });
   return good;
+}
+
+outcome<void> check_mounts_allowed(const project_facts& in, const config_map& config) {
+  constexpr std::string_view rule = "restricted.containers.interception";
+  if (!is_true(get(in.config, "restricted")) || get(in.config, rule) == "full" ||
+      get(config, mounted_types_key).empty())
+    return {};
+  return refuse({in, {}}, "Config key \"" + std::string{mounted_types_key} + '"', rule);
+}
+
+outcome<void> check_rules_enforceable(const snapshot& records, const project_facts& in, const expansion& effective) {
+  if (!provider_rules::of(in.config).any()) return {};
+  for (const auto& [name, device] : effective.devices) {
+    if (get(device, "type") != "nic") continue;
+    auto network = shared_network(records, network_of_nic(records, in.name, device));
+    if (!is_bridged_nic(device) || !network ||
+        (network->type != "bridge" && (network->type != "ovn" || device.contains("parent"))))
+      return fail(fault::forbidden,
+                  "Device \"" + name + "\" must be on a managed bridge or an OVN network, because project \"" +
+                      in.name + "\" imposes rules on its NICs (restricted.networks.acls, filtering or limits)");
+  }
+  return {};
+}
+
+outcome<void> check_no_target_taken(const snapshot& records, const project_facts& in, const device_map& devices,
+                                    const device_map& before) {
+  if (!provider_rules::of(in.config).filtering) return {};
+  for (const auto& [name, device] : devices)
+    for (const auto* option : {"ipv4.address", "ipv6.address"}) {
+      auto address = parse_ip(get(device, option));
+      if (!address ||
+          (before.contains(name) && std::ranges::all_of(std::array{option, "type", "network", "parent"},
+                                                        [&was = before.at(name), &now = device](const char* key) {
+                                                          return get(was, key) == get(now, key);
+                                                        })))
+        continue;
+      if (auto id = network_of_nic(records, in.name, device);
+          id.project != in.name && target_addresses(records, id).contains(ip_text(*address)))
+        return fail(
+            fault::forbidden,
+            "Device \"" + name + "\": the address " + ip_text(*address) +
+                " is reserved as the target of a forward or load balancer; only an administrator can assign it");
+    }
+  return {};
 }
 
 bool has_network(const config_map& project_config, std::string_view network, bool managed) {

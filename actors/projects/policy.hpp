@@ -21,6 +21,15 @@ outcome<void> check_profile_allowed(const project_facts& in, const expansion& pr
 outcome<void> check_profiles_stay_allowed(const snapshot& records, const project_facts& before,
                                           const project_facts& after);
 
+inline constexpr std::string_view mounted_types_key = "security.syscalls.intercept.mount.allowed";
+/// Apart from `judge`, because an instance of an earlier release can have that key without the permission.
+outcome<void> check_mounts_allowed(const project_facts& in, const config_map& config);
+/// Whether the provider's rules can be applied to all NICs.
+outcome<void> check_rules_enforceable(const snapshot& records, const project_facts& in, const expansion& effective);
+/// With imposed filtering, a NIC cannot choose an address to which a shared network forwards.
+outcome<void> check_no_target_taken(const snapshot& records, const project_facts& in, const device_map& devices,
+                                    const device_map& before);
+
 /// Whether a project with this config has that network to use; if not, nobody who comes through the project sees it
 /// either. `managed`: it is one of ours, not just a link of the host's.
 bool has_network(const config_map& project_config, std::string_view network, bool managed);

@@ -12,6 +12,7 @@
 #include "actors/records/names.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "actors/records/placement_groups.hpp"
+#include "actors/records/project_shares.hpp"
 #include "actors/records/shared_pools.hpp"
 #include "actors/resources/device_references.hpp"
 #include "actors/resources/hooks.hpp"
@@ -103,11 +104,12 @@ outcome<project_use> judge_user(const resolved_instance& it, schema::InstanceSpe
 }
 
 outcome<void> check_users_in(const snapshot& records, const std::string& project, const std::string& name,
-                             expander& now, expander& as_if) {
+                             expander& now, expander& as_if, const principal& who) {
   outcome<void> good;
   std::set<std::string, std::less<>> users;
   project_use before, sum;
   resolved_instance it{records, find_project(records, project)};
+  it.by_provider = !acts_for_tenant(who);
   records.scan(table::instances, project + "/", [&](std::string_view, std::string_view bytes) {
     message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
       if (!uses(spec, name)) return;
@@ -134,7 +136,7 @@ outcome<batch> admit_profile(const snapshot& records, const principal& who, cons
   std::vector<write> changed{put(table::profiles, in_project(home, name), after)};
   expander now{records}, as_if{records, changed};
   for (auto& project : projects_with_profiles_of(records, home))
-    if (auto good = check_users_in(records, project, name, now, as_if); !good)
+    if (auto good = check_users_in(records, project, name, now, as_if, who); !good)
       return who.knows(project) ? tl::unexpected{good.error()}
                                 : fail(good.error().code, "The change conflicts with an instance of another project");
   return changed_rules(records, home);

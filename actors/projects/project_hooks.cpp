@@ -1,3 +1,4 @@
+#include "actors/access/access_change.hpp"
 #include "actors/config/project_keys.hpp"
 #include "actors/config/volume_content.hpp"
 #include "actors/projects/network_limit.hpp"
@@ -7,10 +8,17 @@
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/image_records.hpp"
+#include "actors/records/listener_records.hpp"
+#include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/ovn_records.hpp"
+#include "actors/records/project_shares.hpp"
+#include "actors/records/provider_rules.hpp"
+#include "actors/records/usage_totals.hpp"
 #include "actors/records/volume_records.hpp"
 #include "actors/resources/hooks.hpp"
 #include "actors/resources/secrets.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {
@@ -127,12 +135,69 @@ outcome<void> check_contents(const snapshot& records, const project_facts& as_if
   return good ? check_limits(as_if, sum) : good;
 }
 
+outcome<void> check_policies(const snapshot& records, const project_facts& before, const project_facts& after) {
+  for (const auto& kind : resource_kinds()) {
+    auto* policy = hooks_of(kind).policy;
+    for (const auto& key :
+         policy == nullptr ? std::vector<std::string>{} : keys_of(records, table_of(kind), after.name + '/')) {
+      auto good = read_spec(kind, records.get(table_of(kind), key).value(), [&](auto spec) {
+        return new_violation(policy(records, before, spec), policy(records, after, spec));
+      });
+      if (!good)
+        return fail(good.error().code,
+                    std::string{kind.title} + " \"" + key.substr(key.find('/') + 1) + "\": " + good.error().message);
+    }
+  }
+  return {};
+}
+
+outcome<void> check_instances_stay_allowed(const snapshot& records, const project_facts& before,
+                                           const project_facts& after) {
+  expander expand{records};
+  for (const auto& key : keys_of(records, table::instances, after.name + '/')) {
+    auto effective = load<schema::InstanceSpec>(records, table::instances, key).value().read([&](auto spec) {
+      return expand(spec);
+    });
+    auto good =
+        new_violation(check_mounts_allowed(before, effective.config), check_mounts_allowed(after, effective.config));
+    if (good) good = check_rules_enforceable(records, after, effective);
+    if (!good)
+      return fail(good.error().code, "Instance \"" + key.substr(key.find('/') + 1) + "\": " + good.error().message);
+  }
+  return {};
+}
+
+// The other members of a cluster follow by themselves.
+void impose_on_running(resource_change& change) {
+  each_own_instance(change.records, change.name() + '/', [&](const std::string&, schema::InstanceSpec::Reader spec) {
+    change.plan.after.push_back({"instance.follow", {{"project", change.name()}, {"name", text(spec.getName())}}});
+  });
+  std::vector<std::string> networks;
+  for (const auto& network : ovn_networks_in(change.records, home_of(change.records, change.name(), feature::networks)))
+    networks.push_back(network.id().key());
+  if (!networks.empty())
+    change.plan.after.push_back(
+        typed_step<mail::OvnStep>("ovn.sync", [&](auto args) { args.setNetworks(joined(networks, ",")); }));
+}
+
+references references_of_project(expander&, std::string_view, std::string_view bytes) {
+  references out;
+  auto config =
+      message<schema::ProjectSpec>::from_bytes(bytes).read([](auto spec) { return to_map(spec.getConfig()); });
+  for (const auto& acl : words_of(get(config, "restricted.networks.acls")))
+    out.both(network_tables().acls, in_project("default", acl));
+  return out;
+}
+
 config_map config_of_project(capnp::DynamicStruct::Reader spec) {
   return to_map(spec.as<schema::ProjectSpec>().getConfig());
 }
 
 outcome<void> validate_project(resource_change& change) {
   TRY(check_project_config(change.given_config()));
+  for (const auto& acl : words_of(get(change.given_config(), "restricted.networks.acls")))
+    if (!change.records.get(network_tables().acls, in_project("default", acl)))
+      return fail(fault::invalid, "Network ACL \"" + acl + "\" does not exist in project default");
   if (!change.creates()) return {};
   auto config = config_of_project(change.after.asReader());
   for (auto key : {"features.images", "features.profiles", "features.storage.volumes"}) config.emplace(key, "true");
@@ -146,9 +211,14 @@ void admit_update(resource_change& change, const config_map& before, const confi
     TRY(check_features(now, name, before, after));
     TRY(check_contents(now, {name, after}));
     TRY(check_profiles_stay_allowed(now, {name, before}, {name, after}));
+    TRY(check_instances_stay_allowed(now, {name, before}, {name, after}));
+    TRY(check_policies(now, {name, before}, {name, after}));
     TRY(check_network_limit(now, name, after));
     return changed_rules(now, name);
   };
+  also_admit(change.plan, in_turn_with_networks);
+  if (provider_rules::of(before) != provider_rules::of(after)) impose_on_running(change);
+  if (is_suspended(after) && !is_suspended(before)) change.event_context.emplace(narrowed_mark, "true");
 }
 
 // A rename or a delete. The project's default profile follows it.
@@ -158,11 +228,15 @@ outcome<void> vacate_name(resource_change& change) {
   if (change.name() == "default")
     return fail(fault::forbidden, std::string{"The default project cannot be "} + (removes ? "deleted" : "renamed"));
   change.plan.admit = [name = change.name(), removes](const snapshot& now) -> outcome<batch> {
+    TRY(check_not_targeted(now, name));
+    if (now.get(table::config, "users.template") == name)
+      return fail(fault::in_use, "The project is the template of the users' projects (users.template)");
     if (is_empty(now, name)) return changed_rules(now, name);
     return fail(fault::in_use, std::string{"Only empty projects can be "} + (removes ? "removed" : "renamed"));
   };
   erase_all(commit, change.records, table::documents, change.name() + '/');
   erase_all(commit, change.records, table::counters, declared_secret_key(change.name()));
+  if (removes) erase_all(commit, change.records, table::counters, usage_totals_prefix(change.records, change.name()));
   if (!removes) copy_declared_secrets(commit, change.records, change.name(), change.new_name());
   follow_project_change(commit, change.records, change.name(), removes ? "" : change.new_name());
   auto from = in_project(change.name(), "default"), to = in_project(change.new_name(), "default");
@@ -222,6 +296,8 @@ resource_hooks project_hooks() {
           .validate_name = validate_project_name,
           .validate = validate_project,
           .apply = apply_project,
+          .names = references_of_project,
+          .held = {network_tables().acls},
           .used_by = resources_by_project,
           .etag_only_updates = true};
 }

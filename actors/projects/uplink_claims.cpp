@@ -42,6 +42,13 @@ bool covers_claim(const std::vector<cidr>& subnets, const uplink_claim& claim) {
   return std::ranges::any_of(subnets, [&](auto& subnet) { return contains(subnet, claim.addresses); });
 }
 
+outcome<void> check_subnet_granted(const config_map& project, const std::string& uplink, const uplink_claim& claim) {
+  auto granted = granted_subnets(project, uplink);
+  if (!granted || claim.kind == uplink_claim::router || covers_claim(*granted, claim)) return {};
+  return refuse_claim(fault::forbidden, claim,
+                      "is not in \"restricted.networks.subnets\" of project \"" + claim.network.project + '"');
+}
+
 // A network may translate to an address that it also listens on, or routes to a NIC.
 bool claims_conflict(const uplink_claim& a, const uplink_claim& b, bool anycast) {
   if (!overlap(a.addresses, b.addresses) || (!a.nic.empty() && a.nic == b.nic)) return false;
@@ -112,6 +119,16 @@ outcome<void> check_offered(const managed_network& uplink, const uplink_claim& c
   return {};
 }
 
+outcome<void> check_granted(const config_map& project, const managed_network& network, const uplink_claims& claims) {
+  auto uplink = uplink_name(network);
+  if (uplink.empty() || !is_true(get(project, "restricted"))) return {};
+  if (std::ranges::count(words_of(get(project, "restricted.networks.uplinks")), uplink) == 0)
+    return fail(fault::forbidden, "Project \"" + network.project + "\" does not allow the uplink \"" + uplink +
+                                      "\" (restricted.networks.uplinks)");
+  for (const auto& claim : claims) TRY(check_subnet_granted(project, uplink, claim));
+  return {};
+}
+
 outcome<void> check_claims(const snapshot& records, const managed_network& network, const uplink_claims& wanted,
                            uplink_claims others) {
   auto uplink = uplink_of(records, network);
@@ -120,10 +137,7 @@ outcome<void> check_claims(const snapshot& records, const managed_network& netwo
     if (!uplink)
       return refuse_claim(fault::invalid, claim, "needs an uplink, and network " + network.name + " has none");
     TRY(check_offered(*uplink, claim));
-    if (auto granted = granted_subnets(project, uplink->name);
-        granted && claim.kind != uplink_claim::router && !covers_claim(*granted, claim))
-      return refuse_claim(fault::forbidden, claim,
-                          "is not in \"restricted.networks.subnets\" of project \"" + network.project + '"');
+    TRY(check_subnet_granted(project, uplink->name, claim));
     bool anycast = uplink_family_of(*uplink, claim.addresses.family).anycast;
     if (std::ranges::any_of(others, [&](auto& other) { return claims_conflict(claim, other, anycast); }))
       return refuse_claim(fault::in_use, claim, "is in use on uplink " + uplink->name);

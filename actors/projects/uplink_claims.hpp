@@ -25,6 +25,8 @@ uplink_claims claims_on(const snapshot& records, const managed_network& uplink, 
 
 /// Whether the uplink offers the addresses.
 outcome<void> check_offered(const managed_network& uplink, const uplink_claim& claim);
+/// Whether a project with this config may use the network's uplink, and these addresses on it.
+outcome<void> check_granted(const config_map& project, const managed_network& network, const uplink_claims& claims);
 /// Whether the uplink offers the addresses, the project may use them, and `others` leave them free. An error does not
 /// name who has them. The commit must be `in_turn_with_networks`.
 outcome<void> check_claims(const snapshot& records, const managed_network& network, const uplink_claims& wanted,

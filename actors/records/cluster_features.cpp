@@ -1,6 +1,7 @@
 #include "actors/records/cluster_features.hpp"
 
 #include "actors/records/field_values.hpp"
+#include "actors/records/listener_records.hpp"
 #include "actors/records/member_parts.hpp"
 #include "messages/config_key.hpp"
 #include "messages/job.capnp.h"
@@ -66,6 +67,21 @@ bool has_sink_of_20(const write& one) {
     return has_word("mail chat otlp", view(sink.getType())) || secrets.contains("client.key") ||
            secrets.contains("secret");
   });
+}
+
+bool has_project_keys_of_21(const write& one) {
+  constexpr std::string_view keys =
+      "limits.events limits.networks.entries limits.networks.rules limits.operations limits.records* limits.streams "
+      "restricted.backups. restricted.networks.acls restricted.networks.filtering restricted.networks.limits. "
+      "restricted.networks.zones. security.";
+  auto config = config_in(message<schema::ProjectSpec>::from_bytes(one.value.value()));
+  return get(config, "restricted.containers.interception") == "full" ||
+         std::ranges::any_of(config, [&](auto& entry) { return matches_key(keys, entry.first); });
+}
+
+bool has_instance_as_target(const write& one) {
+  auto listener = parse_listener(one.where, one.value.value());
+  return listener && std::ranges::any_of(listener->targets(), [](auto& target) { return !target.instance.empty(); });
 }
 
 bool has_job_keys_of_18(const write& one) {
@@ -138,6 +154,12 @@ constexpr cluster_feature cluster_features[] = {
     {automation_format, "A key health.*", table::instances, has_health_keys<schema::InstanceSpec>},
     {automation_format, "A key health.*", table::profiles, has_health_keys<schema::ProfileSpec>},
     {automation_format, "This sink", table::sinks, has_sink_of_20},
+    {tenancy_format, "This project key", table::projects, has_project_keys_of_21},
+    {tenancy_format, "users.template", table::config, [](auto& one) { return one.key == "users.template"; }},
+    {tenancy_format, "security.isolated", table::networks,
+     [](auto& one) {
+       return config_in(message<schema::NetworkSpec>::from_bytes(*one.value)).contains("security.isolated");
+     }},
     {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
 
@@ -167,6 +189,8 @@ outcome<void> check_known_to_all(const snapshot& records, const batch& what) {
         out.push_back({kind.since_format, kind.title, *table_named(kind.table), [](auto&) { return true; }});
     for (const auto* jobs : {"backup_jobs", "replication_jobs"})
       out.push_back({18, "This key of a job", *table_named(jobs), has_job_keys_of_18});
+    for (auto where : {network_tables().forwards, network_tables().load_balancers})
+      out.push_back({tenancy_format, "An instance as a target", where, has_instance_as_target});
     out.push_back({handover_format, "The scope of a placement group", *table_named("placement_groups"), [](auto& one) {
                      return config_in(message<schema::PlacementGroup>::from_bytes(*one.value)).contains("scope");
                    }});

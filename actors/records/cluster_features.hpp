@@ -17,5 +17,7 @@ bool all_members_have_format(const snapshot& records, uint32_t format);
 inline constexpr uint32_t handover_format = 19;
 /// Health probes, workers and subscriptions of projects, and the sinks for mail, chat and traces.
 inline constexpr uint32_t automation_format = 20;
+/// With the provider's rules and shares of a project, isolated bridges, and targets that name an instance.
+inline constexpr uint32_t tenancy_format = 21;
 
 } // namespace troupe

@@ -2,8 +2,10 @@
 
 #include "actors/records/member_parts.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/provider_rules.hpp"
 #include "persist/tables.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 
 namespace troupe {
 
@@ -51,6 +53,9 @@ expansion with_ports(const snapshot& from, expansion effective) {
   for (auto& [name, device] : effective.devices)
     for (auto& [option, value] : port_of(from, effective.project, device))
       if (!value.empty()) device.insert_or_assign(option, value);
+  if (auto rules = provider_rules::of(project_config(from, effective.project)); rules.any())
+    for (auto& [name, device] : effective.devices)
+      if (is_bridged_nic(device)) device = rules.imposed_on(std::move(device));
   return effective;
 }
 
@@ -66,6 +71,11 @@ std::string zone_key(const snapshot& from, std::string_view name) {
   for (auto& key : keys_of(from, network_tables().zones))
     if (key.ends_with('/' + lower(name))) return key;
   return {};
+}
+
+batch in_turn_with_networks(const snapshot& now) {
+  constexpr const char* mark = "networks";
+  return {{unchanged(now, table::counters, mark)}, {{table::counters, mark, make_uuid_v4()}}};
 }
 
 } // namespace troupe

@@ -34,4 +34,7 @@ const network_table_ids& network_tables();
 /// PROJECT/NAME of the zone, whose name is unique among all projects; empty if there is none.
 std::string zone_key(const snapshot& from, std::string_view name);
 
+/// For `saga::admit` of a change that can conflict with another network's. Concurrent ones are validated in turn.
+batch in_turn_with_networks(const snapshot& now);
+
 } // namespace troupe

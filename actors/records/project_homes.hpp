@@ -13,6 +13,9 @@ enum class feature : uint8_t { images, profiles, networks, volumes, zones, bucke
 /// By its config key, such as "features.images". "always" is for what no project inherits.
 feature feature_named(std::string_view key);
 
+/// The config key with the name of the host's user whose project it is.
+inline constexpr const char* project_owner_key = "user.troupe.owner";
+
 /// A project as one snapshot has it.
 struct project_facts {
   std::string name;

@@ -2,6 +2,7 @@
 
 #include "actors/operations/saga.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/project_homes.hpp"
 #include "actors/resources/resource_id.hpp"
 #include "actors/resources/resources.hpp"
 #include "messages/config_key.hpp"
@@ -74,6 +75,9 @@ struct resource_hooks {
   outcome<std::string> (*choose_name)(const snapshot&, const resource_id& id) = nullptr;
   /// Of a create or update. It may complete `after`.
   outcome<void> (*validate)(resource_change&) = nullptr;
+  /// Whether a project with these restrictions may hold the resource. It runs for the resource's own changes and for
+  /// those of its project, and refuses only a violation that is new.
+  outcome<void> (*policy)(const snapshot&, const project_facts& in, capnp::DynamicStruct::Reader spec) = nullptr;
   /// Of every change: adds steps and further writes to the plan. `plan.admit` runs now, and again at the commit.
   outcome<void> (*apply)(resource_change&) = nullptr;
   reference_reader names = nullptr;
@@ -92,6 +96,11 @@ struct resource_hooks {
 };
 
 const resource_hooks& hooks_of(const resource_kind& kind);
+
+/// What an earlier release has stored may violate a rule already, and can stay.
+inline outcome<void> new_violation(const outcome<void>& before, const outcome<void>& after) {
+  return !before && !after && before.error() == after.error() ? outcome<void>{} : after;
+}
 
 /// The name in a Post.
 std::string name_in(const resource_kind& kind, capnp::DynamicStruct::Reader post);

@@ -1,5 +1,6 @@
 #include "actors/resources/planner.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/network_records.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "actors/resources/hooks.hpp"
 #include "messages/json_plan.hpp"
@@ -135,6 +136,21 @@ void add_event_of(resource_change& change, const verb_words& words) {
       head, kind.event_prefix(), name, kind.event_prefix() + words.event, change.new_id.url(), change.event_context));
 }
 
+// Again at the commit, in turn with the changes of the project.
+outcome<void> apply_policy(resource_change& change, const resource_hooks& hooks) {
+  auto check = [&hooks, id = change.id, after = change.stored()](const snapshot& now) -> outcome<batch> {
+    auto in = find_project(now, id.project);
+    auto policy = [&](std::string_view bytes) {
+      return read_spec(*id.kind, bytes, [&](auto spec) { return hooks.policy(now, in, spec); });
+    };
+    auto before = now.get(id.place().first, id.key());
+    TRY(new_violation(before ? policy(*before) : outcome<void>{}, policy(after)));
+    return in_turn_with_networks(now);
+  };
+  also_admit(change.plan, check);
+  return check(change.records).map([](auto&&) {});
+}
+
 outcome<void> plan_change_of(resource_change& change, const resource_hooks& hooks) {
   auto& words = words_by_verb[static_cast<size_t>(change.request->getVerb())];
   describe_saga(change, words);
@@ -149,6 +165,7 @@ outcome<void> plan_change_of(resource_change& change, const resource_hooks& hook
   if (change.creates() || change.updates()) TRY(validate_request(change, hooks));
   add_writes_of(change, hooks);
   if (hooks.apply) TRY(hooks.apply(change));
+  if (hooks.policy != nullptr && !change.is(change_verb::REMOVE)) TRY(apply_policy(change, hooks));
   if (change.plan.admit) TRY(change.plan.admit(change.records));
   add_event_of(change, words);
   return {};

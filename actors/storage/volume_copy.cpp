@@ -3,6 +3,7 @@
 #include "actors/config/volume_content.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/project_shares.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_plans.hpp"
@@ -66,6 +67,7 @@ outcome<volume_source> find_volume_source(const snapshot& records, const header&
   auto volume = volume_entity(project, out.place);
   if (!record || !head.who.may("can_view", volume)) return fail(fault::not_found, "Storage volume not found");
   if (!may_read(head.who, volume)) return fail(fault::forbidden, "not authorized");
+  if (is_tenant(head.who)) TRY(check_not_suspended(records, project));
   TRY(check_not_server_volume(*record));
   out.config = record->read([](auto v) { return to_map(v.getConfig()); });
   out.content = content_of(*record);

@@ -4,6 +4,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/project_shares.hpp"
 #include "actors/records/shared_pools.hpp"
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_options.hpp"
@@ -25,6 +26,7 @@ outcome<void> judge_leaving(const snapshot& records, const header& head, const v
   constexpr std::string_view make = "can_create_storage_volumes";
   if (!records.get(table::projects, project) || !head.who.may(make, the_project(project)))
     return fail(fault::not_found, "Project not found");
+  if (is_tenant(head.who)) TRY(check_not_suspended(records, project));
   if (!head.who.may(make, the_project(to.project)))
     return fail(fault::forbidden,
                 "The project uses the custom volumes of project \"" + to.project + "\", where you may not create any");

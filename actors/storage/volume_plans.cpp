@@ -21,16 +21,6 @@ std::string counted_as(const volume_place& where) { return '@' + where.pool + '/
 
 } // namespace
 
-void also_admit(saga& plan, std::function<outcome<batch>(const snapshot& now)> check) {
-  plan.admit = [first = std::move(plan.admit), second = std::move(check)](const snapshot& now) -> outcome<batch> {
-    auto all = TRY(first ? first(now) : batch{});
-    auto more = TRY(second(now));
-    all.conditions.insert(all.conditions.end(), more.conditions.begin(), more.conditions.end());
-    all.writes.insert(all.writes.end(), more.writes.begin(), more.writes.end());
-    return all;
-  };
-}
-
 std::shared_ptr<saga> volume_saga(const volume_place& where, std::shared_ptr<const header> head, std::string kind,
                                   std::string description) {
   auto plan = std::make_shared<saga>();

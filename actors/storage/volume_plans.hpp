@@ -11,9 +11,6 @@ std::shared_ptr<saga> volume_saga(const volume_place& where, std::shared_ptr<con
                                   std::string description);
 void add_volume_event(saga& plan, const volume_place& where, std::string_view action, config_map context = {});
 
-/// Adds a check, with its conditions and writes, to those that the plan already runs at its commit.
-void also_admit(saga& plan, std::function<outcome<batch>(const snapshot& now)> check);
-
 /// Claims the volume's share of its project's limits, which is validated again at the commit. `from`: where it was, if
 /// it moves. Within a project it counts once, but on both pools until the move has ended.
 outcome<void> claim_volume(saga& plan, const snapshot& records, const volume_place& where, std::string_view content,

@@ -5,6 +5,7 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/usage/usage_sampler.hpp"
 #include "messages/try.hpp"
+#include "runtime/log.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <cmath>
@@ -22,17 +23,34 @@ struct usage_data {
   services& with;
   usage_store store;
   usage_sampler sampler;
+  batch unconfirmed;
   uint64_t alarm = 0; // an older one is out of date
   bool is_sampling = false, has_failed = false;
 };
 using usage_ptr = std::shared_ptr<usage_data>;
+
+// A commit without an answer may have happened. The next sample finds that out, so nothing counts twice.
+void store_totals(const usage_ptr& me) {
+  auto records = me->with.db.read();
+  auto is_untouched = [&](const auto& one) { return records.get(one.where, one.key) == one.value; };
+  if (!std::ranges::all_of(me->unconfirmed.conditions, is_untouched)) me->unconfirmed = {};
+  if (me->unconfirmed.writes.empty())
+    me->unconfirmed = add_usage_totals(records, std::exchange(me->sampler.unstored, {}));
+  me->is_sampling = !me->unconfirmed.writes.empty();
+  if (!me->is_sampling) return;
+  commit(me->self, me->with, me->unconfirmed, [me](const outcome<void>& done) {
+    me->is_sampling = false;
+    if (done) me->unconfirmed = {};
+    if (!done) log().warn("The usage totals of projects are stored later: {}", done.error().message);
+  });
+}
 
 void take_usage_sample(const usage_ptr& me) {
   if (std::exchange(me->is_sampling, true)) return;
   on_blocking_thread(
       me->self, me->with, [me] { return me->sampler.sample(me->with, me->store); },
       [me](const outcome<void>& done) {
-        me->is_sampling = false;
+        store_totals(me);
         if (std::exchange(me->has_failed, !done) == !done) return;
         done ? resolve_warning(me->with, usage_not_stored, "", "/1.0")
              : raise_warning(me->with, usage_not_stored, "", "/1.0", done.error().message);

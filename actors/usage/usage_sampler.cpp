@@ -3,6 +3,7 @@
 #include "actors/cluster/own_load.hpp"
 #include "actors/messaging/pool_drivers.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "backends/instance/instance_driver.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "net/links.hpp"
@@ -19,6 +20,7 @@ struct sampled_instance {
   std::string series, key;
   schema::InstanceType type;
   status_record status;
+  std::string project; // its ID; empty for default, so that a server without tenants commits nothing while it is idle
 };
 
 // Only hardware: the traffic of bridges, loop devices and logical volumes passes through it as well.
@@ -83,7 +85,9 @@ std::vector<sampled_instance> running_here(const snapshot& records, std::set<std
     const auto& series = *existing.insert(instance_series(spec)).first;
     auto status = load<schema::InstanceStatus>(records, table::statuses, key);
     if (status && status->read([](auto s) { return s.getLeader() > 0; }))
-      out.push_back({series, instance_key(view(spec.getProject()), view(spec.getName())), spec.getType(), *status});
+      out.push_back(
+          {series, instance_key(view(spec.getProject()), view(spec.getName())), spec.getType(), *status,
+           spec.getProject() == "default" ? "" : id_of_record(records, {table::projects, text(spec.getProject())}).id});
   });
   return out;
 }
@@ -107,7 +111,7 @@ usage_sampler::readings usage_sampler::read_counters(const services& with, std::
     auto values = count_instance(with, one);
     if (values[usage_cpu] == 0) continue; // it has stopped since
     add_instance_traffic(values, one, links);
-    out[one.series] = {values, one.status.read([](auto s) { return s.getBootedAt(); })};
+    out[one.series] = {values, one.status.read([](auto s) { return s.getBootedAt(); }), one.project};
   }
   auto pools = keys_of(with.db.read(), table::pools);
   for (const auto& name : pools) {
@@ -116,6 +120,16 @@ usage_sampler::readings usage_sampler::read_counters(const services& with, std::
       if (auto space = driver->space()) out[pool_series(name)].values[usage_memory] = static_cast<int64_t>(space->used);
   }
   return out;
+}
+
+void usage_sampler::add_to_totals(const reading& before, const reading& now, double seconds) {
+  constexpr int64_t millisecond_ns = 1'000'000;
+  auto& to = unstored[now.project];
+  to[usage_cpu] +=
+      std::max<int64_t>(now.values[usage_cpu] / millisecond_ns - before.values[usage_cpu] / millisecond_ns, 0);
+  to[usage_memory] += static_cast<uint64_t>(static_cast<double>(now.values[usage_memory]) * seconds) >> 20;
+  for (auto field : {usage_received, usage_sent, usage_read, usage_written})
+    to[field] += std::max<int64_t>(now.values[field] - before.values[field], 0);
 }
 
 outcome<void> usage_sampler::sample(const services& with, usage_store& into) {
@@ -129,6 +143,7 @@ outcome<void> usage_sampler::sample(const services& with, usage_store& into) {
   for (const auto& [series, now] : last_) {
     auto at = before.find(series);
     auto base = at != before.end() && at->second.started_at == now.started_at ? at->second : reading{};
+    if (!now.project.empty()) add_to_totals(base, now, seconds);
     auto& sample = samples[series];
     for (size_t i = 0; i < sample.size(); ++i) // a counter falls when a NIC or a disk is removed
       sample[i] =

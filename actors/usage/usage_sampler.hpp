@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/messaging/services.hpp"
+#include "actors/records/usage_totals.hpp"
 #include "backends/host/usage_store.hpp"
 
 namespace troupe {
@@ -19,13 +20,19 @@ public:
   /// The first call only reads the counters.
   outcome<void> sample(const services& with, usage_store& into);
 
+  /// What the samples add to the totals of the projects, by their IDs. The caller clears it when it is stored.
+  std::map<std::string, usage_amounts> unstored;
+
 private:
   struct reading {
     std::array<int64_t, std::tuple_size_v<usage_values>> values = {}; // counters, except for the memory
     int64_t started_at = 0;                                           // when the counters were 0
+    std::string project = {};                                         // the ID of the one whose totals it adds to
   };
   using readings = std::map<std::string, reading>;
   static readings read_counters(const services& with, std::set<std::string>& existing);
+
+  void add_to_totals(const reading& before, const reading& now, double seconds);
 
   readings last_;
   std::optional<std::chrono::steady_clock::time_point> last_time_;

@@ -19,9 +19,11 @@ constexpr const char* own_tag = "troupe";
 constexpr std::string_view pin_tag = "pinned", size_tag = "size=";
 
 constexpr std::pair<std::string_view, std::string backup_identity::*> identity_tags[] = {
-    {"job=", &backup_identity::job},   {"type=", &backup_identity::type},     {"project=", &backup_identity::project},
-    {"pool=", &backup_identity::pool}, {"name=", &backup_identity::name},     {"origin=", &backup_identity::origin},
-    {"id=", &backup_identity::id},     {"server=", &backup_identity::server}, {"set=", &backup_identity::set},
+    {"job=", &backup_identity::job},         {"type=", &backup_identity::type},
+    {"project=", &backup_identity::project}, {"pool=", &backup_identity::pool},
+    {"name=", &backup_identity::name},       {"origin=", &backup_identity::origin},
+    {"id=", &backup_identity::id},           {"server=", &backup_identity::server},
+    {"set=", &backup_identity::set},         {"project_id=", &backup_identity::project_id},
 };
 
 nlohmann::json restic_object(std::string_view line) {

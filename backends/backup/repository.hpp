@@ -16,7 +16,8 @@ struct backup_identity {
   std::string origin = {};
   /// The IDs of the instance or volume, and of the server or cluster. Empty in backups of format 17 and earlier.
   std::string id = {}, server = {};
-  std::string set = {}; // the same for backups from one instant
+  std::string set = {};        // the same for backups from one instant
+  std::string project_id = {}; // empty in backups of format 20 and earlier
 
   /// The same for all backups of one name: "instance/default/c1". A valid relative path.
   std::string path() const;

@@ -60,9 +60,10 @@ struct mount_plan {
   std::string options;     // of the tmpfs: "size=64m"
   std::string propagation; // "rslave"; empty: private
   bool readonly = false, recursive = false;
-  bool shift = false;   // the instance's ids stand for the same ids on the host's disk
-  bool required = true; // false: without its source there is nothing to do
-  uint32_t threads = 0; // of a virtual machine: how many serve it beside the first
+  bool shift = false;              // the instance's ids stand for the same ids on the host's disk
+  bool required = true;            // false: without its source there is nothing to do
+  uint32_t threads = 0;            // of a virtual machine: how many serve it beside the first
+  std::vector<uint32_t> user = {}; // who opens it; see open_beneath
 };
 
 /// Bounds on the block device that a path lies on; 0: none.
@@ -93,6 +94,7 @@ struct drive_plan {
   std::string cache = "none";      // or writeback, unsafe
   int boot_priority = 0;           // the highest first; 0: after all that have one
   uint64_t read_bytes = 0, read_ops = 0, write_bytes = 0, write_ops = 0; // a second; 0: no limit
+  std::vector<uint32_t> user = {};                                       // who opens it; see open_beneath
 };
 
 /// A TPM of a virtual machine, made by software.

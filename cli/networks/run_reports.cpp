@@ -61,6 +61,7 @@ outcome<void> explain_acl_decision(const resource& network, const invocation& ca
   auto decision = TRY(network.on.at.get(network.on.url(network.path + "/acl-decision", query)));
   if (print_as_data(call, decision)) return {};
   std::cout << printable(text_of(decision, "action")) << '\n';
+  if (auto note = text_of(decision, "note"); !note.empty()) std::cout << "  " << printable(note) << '\n';
   for (auto& step : decision.value("steps", json::array())) print_decision_step(step);
   return {};
 }

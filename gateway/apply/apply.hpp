@@ -16,6 +16,7 @@ struct change_source {
   std::optional<std::string> name = {};
   std::optional<std::vector<std::string>> released = {}; // unset: its last apply is reverted
   std::optional<record_key> deleted = {};
+  bool with_clients = false; // of a deleted project
 };
 
 struct begin_changes : change_source {

@@ -41,7 +41,7 @@ using apply_ptr = std::shared_ptr<apply_data>;
 
 outcome<change_set> changes_of_source(const api_session& session, const change_source& source, bool validates) {
   if (source.document) return source.document->read([&](auto post) { return plan_document(session, post, validates); });
-  if (source.deleted) return plan_forced_deletion(session, *source.deleted, source.head->to_trash);
+  if (source.deleted) return plan_forced_deletion(session, *source.deleted, source.head->to_trash, source.with_clients);
   if (!source.name) return plan_revert(session, source.event, source.force);
   return source.released ? plan_release(session, *source.name, *source.released)
                          : plan_document_revert(session, *source.name, source.force);

@@ -4,6 +4,7 @@
 #include "actors/messaging/readiness.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/members.hpp"
+#include "actors/records/project_shares.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "gateway/apply/applied_record.hpp"
 #include "gateway/apply/change_effects.hpp"
@@ -315,6 +316,8 @@ private:
       return leave_in_place(change.of, why);
     if (change.action == "update") return take_back_update(session, change, number);
     if (change.action == "rename") return rename_back(session, change);
+    if (change.action == "stop" && !check_not_suspended(session.with.db.read(), change.of.project))
+      return leave_in_place(change.of, "It was not started again, because its project is suspended");
     if (change.action != "create") return restore_power_state(session, change);
     if (!event)
       return leave_in_place(change.of, "It was not deleted, because no event shows that the apply created it");

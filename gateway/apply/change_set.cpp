@@ -35,6 +35,11 @@ outcome<bool> goes_with_project(const api_session& session, const resource_ref& 
   return TRY(session.call({"GET", user})).metadata.value("cached", false);
 }
 
+// Only the project default has uplinks. A peering ends with the network's own peer, which `check_no_children` demands.
+bool is_peer_of(const resource_ref& of, const std::string& user) {
+  return of.type == "network" && of.project != "default" && user.starts_with("/1.0/networks/");
+}
+
 outcome<void> check_deletion(const api_session& session, const resource_ref& of, const std::set<std::string>& leaving) {
   auto found = TRY(session.with_all_permissions().find(of));
   if (!found) return {};
@@ -43,7 +48,7 @@ outcome<void> check_deletion(const api_session& session, const resource_ref& of,
   if (has_word("instance storage_volume", of.type) && is_true(config.value("security.protection.delete", "")))
     return fail(fault::forbidden, "It is protected from deletion (security.protection.delete)");
   for (const auto& user : found->metadata["used_by"])
-    if (!leaving.contains(key_of_user(user.get<std::string>())) &&
+    if (!leaving.contains(key_of_user(user.get<std::string>())) && !is_peer_of(of, user) &&
         !TRY(goes_with_project(session.with_all_permissions(), of, user)))
       return fail(fault::in_use, "It cannot be deleted while " +
                                      (session.head.who.level == trust::full ? user.get<std::string>() : "something") +

@@ -95,4 +95,11 @@ kj::Promise<void> erase_history_value(const call_ptr& c) {
   });
 }
 
+kj::Promise<void> force_project_deletion(const call_ptr& c) {
+  change_source source{.head = head_in_project(c, "default"),
+                       .deleted = record_key{table::projects, c->at.project()},
+                       .with_clients = c->params<bus::Project::ForceDeleteParams>().getTenant()};
+  return begin(c, std::nullopt, role::apply, begin_changes{source});
+}
+
 } // namespace troupe::on_bus

@@ -2,6 +2,7 @@
 
 #include "actors/events/durable_scope.hpp"
 #include "actors/events/event_replay.hpp"
+#include "actors/records/project_shares.hpp"
 #include "gateway/bus/ask.hpp"
 #include "gateway/bus/block_copy.hpp"
 #include "gateway/bus/delivery_pacer.hpp"
@@ -25,6 +26,7 @@ constexpr uint32_t credits_max = 1 << 16; // of one grant
 constexpr uint32_t history_shown = 100, history_max = 10'000;
 constexpr size_t call_bytes = 200 << 10; // fits the socket's buffer
 constexpr size_t delivery_overhead = 72;
+constexpr int64_t tenant_window = 64; // of deliveries that wait in memory, whatever a tenant grants
 
 // What the events actor has delivered and the bus thread has not yet fetched; never more than the client's credits.
 using news = std::variant<delivery, error>; // an error is the end
@@ -94,14 +96,17 @@ class subscriber final : public bus::Subscription::Server {
 public:
   subscriber(const place& at, subscription_ptr from, std::shared_ptr<inbox> in, bus::EventSink::Client to,
              uint32_t credits)
-      : engaged_{at.of->doings}, from_{std::move(from)}, in_{std::move(in)}, to_{kj::mv(to)},
-        timer_{at.of->io.provider->getTimer()}, credits_{credits}, task_{follow()} {}
+      : window_{is_tenant(at.head->who) ? tenant_window : UINT32_MAX}, engaged_{at.of->doings}, from_{std::move(from)},
+        in_{std::move(in)}, to_{kj::mv(to)}, timer_{at.of->io.provider->getTimer()}, withheld_{credits}, task_{
+                                                                                                             follow()} {
+    pass_on_credits();
+  }
 
   kj::Promise<void> grant(GrantContext context) override {
     auto credits = context.getParams().getCredits();
     if (credits > credits_max) refuse(fault::too_large, "More than 65,536 credits at once");
-    from_->grant(credits);
-    credits_ += credits;
+    withheld_ += credits;
+    pass_on_credits();
     return kj::READY_NOW;
   }
   kj::Promise<void> acknowledge(AcknowledgeContext context) override {
@@ -125,6 +130,14 @@ public:
   }
 
 private:
+  void pass_on_credits() {
+    auto more = std::min(withheld_, window_ - credits_);
+    if (more <= 0) return;
+    from_->grant(static_cast<uint32_t>(more));
+    credits_ += more;
+    withheld_ -= more;
+  }
+
   kj::Promise<void> follow() {
     return run().then([this] { engaged_.reset(); }).eagerlyEvaluate([this](kj::Exception&&) { // nobody listens any more
       from_->close();
@@ -182,6 +195,7 @@ private:
       bytes += one.event.bytes().size() + one.at.member.size() + one.at.position.size() + delivery_overhead;
     }
     credits_ -= static_cast<int64_t>(taken);
+    pass_on_credits();
     auto request = to_.deliverRequest(capnp::MessageSize{bytes / sizeof(capnp::word), 0});
     for (auto out : request.initDeliveries(taken)) {
       fill_delivery(out, std::get<delivery>(unsent_.front()));
@@ -190,12 +204,14 @@ private:
     return request;
   }
 
+  int64_t window_;
   std::optional<activity::engagement> engaged_; // until its end
   subscription_ptr from_;
   std::shared_ptr<inbox> in_;
   bus::EventSink::Client to_;
   kj::Timer& timer_;
-  int64_t credits_; // that no call has used yet. A worker has none
+  int64_t credits_ = 0; // passed on, and not used by a call yet. A worker has none
+  int64_t withheld_;
   news_queue unsent_;
   delivery_pacer pacer_;
   std::optional<streaming_heap> heap_; // while its calls are large
@@ -213,10 +229,10 @@ kj::Promise<bus::Subscription::Client> open(const call_ptr& c, open_subscription
       one.event = as_seen_by(db, head->who, one.event);
     in->put(std::move(one));
   };
-  request.ended = [in](const error& why) { in->put(why); };
+  auto claim = value_of(c->with().shares->claim(c->with().db.read(), *c->at.head, shares::streams));
+  request.ended = [in, claim](const error& why) { in->put(why); };
   return ask<subscription_ptr>(c->at, role::events, std::move(request))
       .then([at = c->at, in, credits, to](subscription_ptr&& made) mutable -> bus::Subscription::Client {
-        made->grant(credits);
         return kj::heap<subscriber>(at, std::move(made), in, kj::mv(to), credits);
       });
 }
@@ -234,9 +250,11 @@ std::vector<std::string> subjects_of(const call_ptr& c, std::vector<std::string>
     subjects =
         is_of_all_projects(c) ? all_subjects_of(head.who, c->with().db.read()) : usual_subjects(head.who, head.project);
   for (auto& subject : subjects)
-    if (!is_of_all_projects(c) && !subject.starts_with(head.project + ".") && !subject.starts_with("_."))
-      refuse(fault::forbidden, "This stream carries only the subjects \"" + head.project + ".>\" and \"_.>\"");
+    if (!is_of_all_projects(c) && !subject.starts_with(subject_part(head.project) + ".") && !subject.starts_with("_."))
+      refuse(fault::forbidden,
+             "This stream carries only the subjects \"" + subject_part(head.project) + ".>\" and \"_.>\"");
   value_of(judge_event_scope(head.who, is_durable, subjects));
+  value_of(check_subjects_active(head.who, c->with().db.read(), subjects));
   return subjects;
 }
 

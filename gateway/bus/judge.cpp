@@ -1,5 +1,6 @@
 #include "gateway/bus/judge.hpp"
 
+#include "gateway/rest/request_admission.hpp"
 #include "gateway/rest/shared_collection.hpp"
 #include "messages/config_key.hpp"
 
@@ -34,6 +35,13 @@ outcome<void> judge(const method_facts& method, const place& at) {
   if (auto judged = judge_access(session.who, project_for(method, at), *method.same_as, names, records); !judged)
     return judged;
   return judge_shared(session.who, at.project(), *method.same_as, names, records);
+}
+
+outcome<std::shared_ptr<void>> admit_call(const method_facts& method, place& at) {
+  if (method.same_as == nullptr || method.same_as->pattern == "/1.0/events") return nullptr;
+  if (!method.reads)
+    at.head = with_revocation(at.with().db, at.head, *method.same_as, project_for(method, at), names_for(method, at));
+  return claim_stream(at.with(), *at.head, *method.same_as);
 }
 
 } // namespace troupe::on_bus

@@ -162,6 +162,8 @@ constexpr row rows[] = {
     {"Pool.abandon", "DELETE /1.0/storage-pools/{name}", abandon_pool},
     {"Project.on", "GET /1.0/projects/{name}", on_target},
     {"Project.state", "GET /1.0/projects/{name}/state", measure_project},
+    {"Project.forceDelete", "DELETE /1.0/projects/{name}", force_project_deletion},
+    {"Project.backupJob", "GET /1.0/backup-jobs/{name}/backups", navigate},
     {"Project.instances", "GET /1.0/instances", navigate},
     {"Project.operations", "GET /1.0/operations", navigate},
     {"Operations.list", "GET /1.0/operations", list_operations},

@@ -89,6 +89,7 @@ kj::Promise<void> delete_resource(const call_ptr& c);
 place project_at(const place& from, std::string name);
 kj::Promise<void> get_project(const call_ptr& c);
 kj::Promise<void> measure_project(const call_ptr& c);
+kj::Promise<void> force_project_deletion(const call_ptr& c);
 // cloud.cpp
 kj::Promise<void> view_cloud_(const call_ptr& c);
 kj::Promise<void> view_cloud_inventory(const call_ptr& c);

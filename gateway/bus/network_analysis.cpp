@@ -49,7 +49,7 @@ kj::Promise<void> diagnose_host_networks(const call_ptr& c) {
 
 kj::Promise<void> diagnose_instance_network(const call_ptr& c) {
   return reply_from_blocking_thread(c, [&with = c->with(), head = c->at.head, name = c->at.name()] {
-    return diagnose_instance(with, head->project, name)
+    return diagnose_instance(with, head->who, head->project, name)
         .map(results_of<bus::Instance::DiagnoseNetworkResults, schema::NetworkFinding>);
   });
 }

@@ -53,8 +53,10 @@ public:
     activity::engagement engaged{where_.of->doings};
     try {
       value_of(judge(*facts, where_));
+      auto admitted = where_;
+      auto stream = value_of(admit_call(*facts, admitted));
       check_texts(context.getParams());
-      auto call = std::make_shared<on_bus::call>(on_bus::call{where_, type(), method, context});
+      auto call = std::make_shared<on_bus::call>(on_bus::call{std::move(admitted), type(), method, context});
       auto answered = run_in_cluster(*facts, call);
       if (call->ends_with_caller) allow_cancellation();
       if (!facts->reads)
@@ -62,7 +64,7 @@ public:
           tell_of(*facts, at, refused);
           kj::throwFatalException(kj::mv(refused));
         });
-      return answered.attach(kj::mv(counted), kj::mv(engaged));
+      return answered.attach(kj::mv(counted), kj::mv(engaged), kj::mv(stream));
     } catch (const kj::Exception& refused) {
       tell_of(*facts, where_, refused);
       throw;

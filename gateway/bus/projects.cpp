@@ -1,10 +1,20 @@
 #include "actors/projects/network_limit.hpp"
 #include "actors/projects/project_limits.hpp"
+#include "actors/records/usage_totals.hpp"
 #include "gateway/bus/ask.hpp"
 #include "gateway/bus/methods.hpp"
+#include "gateway/views/project_state.hpp"
 
 namespace troupe::on_bus {
 namespace {
+
+void fill_limits(capnp::List<bus::LimitState>::Builder list, const std::vector<limit_state>& states) {
+  for (unsigned i = 0; i < list.size(); ++i) {
+    list[i].setName(std::string{states[i].name});
+    list[i].setLimit(states[i].limit);
+    list[i].setUsage(states[i].usage);
+  }
+}
 
 message<schema::ProjectSpec> project_of(const call_ptr& c, const snapshot& records) {
   auto project = load<schema::ProjectSpec>(records, table::projects, c->at.head->project);
@@ -34,18 +44,18 @@ kj::Promise<void> get_project(const call_ptr& c) {
 kj::Promise<void> measure_project(const call_ptr& c) {
   using results = bus::Project::StateResults;
   return reply_from_blocking_thread(
-      c, [project = project_of(c, c->with().db.read()), &db = c->with().db]() -> outcome<message<results>> {
-        auto records = db.read();
+      c, [project = project_of(c, c->with().db.read()), &with = c->with()]() -> outcome<message<results>> {
+        auto records = with.db.read();
         auto [name, config] = project.read([](auto p) { return std::pair{text(p.getName()), to_map(p.getConfig())}; });
         auto states = limit_states(config, use_of_project(records, name, [](std::string_view) { return false; }));
         states.push_back(network_limit(records, name, config));
+        auto own_shares = share_states(with, records, {name, config});
+        auto totals = usage_totals_of(records, name);
         return message<results>::make([&](results::Builder out) {
-          auto list = out.initLimits(static_cast<unsigned>(states.size()));
-          for (unsigned i = 0; i < states.size(); ++i) {
-            list[i].setName(std::string{states[i].name});
-            list[i].setLimit(states[i].limit);
-            list[i].setUsage(states[i].usage);
-          }
+          fill_limits(out.initLimits(count(states)), states);
+          fill_limits(out.initShares(count(own_shares)), own_shares);
+          auto months = out.initTotals(count(totals));
+          for (unsigned i = 0; i < months.size(); ++i) totals[i].read([&](auto one) { months.setWithCaveats(i, one); });
         });
       });
 }

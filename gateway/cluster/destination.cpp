@@ -7,14 +7,17 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/job_kinds.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/projects/allowed_members.hpp"
 #include "actors/records/backup_locations.hpp"
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/field_values.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/project_shares.hpp"
 #include "actors/records/trash_records.hpp"
 #include "gateway/cluster/cluster_door.hpp"
+#include "messages/job.capnp.h"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
 #include "messages/rights.hpp"
@@ -201,6 +204,21 @@ outcome<member_id> to_trash_owner(const routing& it) {
   return entry ? member_at(entry->read([](auto e) { return text(e.getLocation()); })) : this_member;
 }
 
+outcome<member_id> to_restorer(const routing& it) {
+  const auto& request = it.request;
+  if (!is_tenant(request.head.who) ||
+      it.body<schema::StoredBackupPost>().read([](auto post) { return post.getInPlace(); }))
+    return to_target(it);
+  if (!request.target.empty())
+    return check_may_target(it.records, request.head.who, request.project).and_then([&] { return to_target(it); });
+  member_id out = this_member;
+  for (const auto& one : all_members(it.records))
+    if (one.online && !one.is_witness && refusal_by_groups(one, allowed_groups(it.records, request.project)).empty() &&
+        (out == this_member || one.id == own_member(it.records)))
+      out = one.id;
+  return out;
+}
+
 outcome<member_id> to_replica_holder(const routing& it) {
   auto job = find_job(it.records, "replication_job", it.request.names[0]);
   return job && !it.reads() ? members_of_job(it.records, *job).front() : this_member;
@@ -236,6 +254,7 @@ constexpr destination_row destination_rows[] = {
     {"/1.0/actors", to_target},
     {"/1.0/figures", to_target},
     {"/1.0/sinks", to_target},
+    {"/1.0/backup-jobs/{name}/backups/{backup}/restore", to_restorer},
     {"/1.0/backup-jobs", to_target},
     {"/1.0/replication-jobs/{name}/state", to_replica_holder},
     {"/1.0/replication-jobs", to_target},

@@ -226,6 +226,7 @@ void http_connection::replied(bool ok) {
   auto self = shared_from_this();
   bool keep = ok && exchange_->frame.keep_alive;
   auto done = std::move(exchange_);
+  if (stream_) stream_->hold(nullptr);
   rested_at_ = context_.now_ms();
   if (!ok) return close();
   if (body_left_) return linger();

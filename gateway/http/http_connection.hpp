@@ -44,6 +44,7 @@ public:
   void answer(uint64_t serial, http_response response);
   void upgrade(uint64_t serial, std::function<void(std::shared_ptr<websocket>)> ready);
   void hand_over(uint64_t serial, const std::string& protocol, unique_fd ours);
+  void hold(std::shared_ptr<void> object) { stream_->hold(std::move(object)); }
   bool waits_for(uint64_t serial) const noexcept;
 
 private:

@@ -65,6 +65,11 @@ void responder::add_header(std::string name, std::string value) const {
   state_->headers.emplace_back(std::move(name), std::move(value));
 }
 
+void responder::hold(std::shared_ptr<void> object) const {
+  if (auto connection = state_->connection.lock(); connection && connection->waits_for(state_->serial))
+    connection->hold(std::move(object));
+}
+
 void responder::before_sending(std::function<void(http_response&)> complete) const {
   state_->complete = [first = std::move(state_->complete), second = std::move(complete)](http_response& response) {
     if (first) first(response);

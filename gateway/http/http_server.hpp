@@ -114,6 +114,8 @@ public:
   void before_sending(std::function<void(http_response&)> complete) const;
   /// Goes along with whatever is sent. On the loop's thread, before anybody else has this.
   void add_header(std::string name, std::string value) const;
+  /// Keeps the object until the answer is sent, or the upgraded connection ends. To be set like `add_header`.
+  void hold(std::shared_ptr<void> object) const;
   /// True once the client went away (long polls stop caring).
   bool gone() const;
   /// Called on the loop's thread when the client went away before an answer.

@@ -33,6 +33,8 @@ public:
   virtual ~http_stream() = default;
 
   void attach(user* by) noexcept { user_ = by; }
+  /// See `responder::hold`.
+  void hold(std::shared_ptr<void> object) noexcept { held_ = std::move(object); }
   virtual void read(bool on) = 0; // nothing happens after the end of the peer's bytes
 
   enum class sent { all, later, failed };
@@ -58,6 +60,9 @@ protected:
   std::shared_ptr<http_context> context_;
   http_peer peer_;
   user* user_ = nullptr;
+
+private:
+  std::shared_ptr<void> held_;
 };
 
 } // namespace troupe

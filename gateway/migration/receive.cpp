@@ -1,4 +1,5 @@
 #include "actors/instances/recorded_idmap.hpp"
+#include "actors/operations/tenant_admission.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/storage/volume_transfer.hpp"
 #include "gateway/migration/volume_receiver.hpp"
@@ -65,6 +66,8 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   auto notes = notes_in_index(TRY(receiver.answer(wanted, id)));
   bool has_record = is_true(act.arg("same")) || !act.arg("base").empty(); // which keeps its keys
   if (!has_record) receiver.add_options(TRY(adopt_options(db.read(), at.pool, notes.own.config)));
+  if (!has_record && is_tenant(act.head->who))
+    TRY(check_mount_options(find_project(db.read(), act.head->project), get(notes.own.config, "block.mount_options")));
   std::map<std::string, volume_id> kept;
   for (auto& each : snapshots_of(db.read(), act.arg("project"), act.arg("name")))
     if (std::ranges::count(wanted, name_of_taken(each)) == 0)

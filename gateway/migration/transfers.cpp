@@ -22,6 +22,7 @@
 #include "runtime/awaited.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
+#include "runtime/keyed_work.hpp"
 
 #include <caf/scoped_actor.hpp>
 #include <caf/send.hpp>
@@ -355,8 +356,9 @@ void transfers::send(const std::string& operation, std::shared_ptr<transfer_link
     forget(operation);
   };
   if (!offer(operation, to)) return end(fail(fault::busy, "The server is stopping"));
-  bool taken = with_.long_work->submit(
-      [this, operation, to, order = std::move(order), end, inside = enter()] { end(send_now(operation, *to, order)); });
+  auto key = order.project + "/send"; // not that of the receivers, for which it may wait
+  bool taken = with_.long_work->submit(keyed_work{key, [this, operation, to, order = std::move(order), end,
+                                                        inside = enter()] { end(send_now(operation, *to, order)); }});
   if (!taken) end(fail(fault::busy, "The server is overloaded; try again"));
 }
 

@@ -2,6 +2,7 @@
 #include "actors/instances/instance.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/project_shares.hpp"
 #include "gateway/rest/routes.hpp"
 
 #include <algorithm>
@@ -125,6 +126,8 @@ void put_instances(const rest_request& from) {
   auto action = change->read([](schema::ChangeInstanceState::Reader c) { return text(c.getAction()); });
   auto* what = find_action(action);
   if (!what) return reply_error(from, {fault::invalid, "Unknown action: " + action});
+  if (auto may = from.with().shares->check_events(from.with().db.read(), *from.head); !may && action != "stop")
+    return reply_error(from, may.error());
   auto names = whom(from.with().db.read(), from.head->project, *what);
   ask<operation_record>(
       from, role::operations,

@@ -13,7 +13,6 @@
 namespace troupe {
 namespace {
 
-constexpr uint32_t window = 1024;
 constexpr uint16_t policy_violation = 1008, try_again = 1013;
 
 /// The texts of the newest events, so that each is written once for however many sockets. Any thread.
@@ -101,7 +100,7 @@ std::string gap_warning(const delivery& gap) {
 
 } // namespace
 
-void event_session::begin(std::shared_ptr<websocket> socket, const subscription_ptr& events) {
+void event_session::begin(std::shared_ptr<websocket> socket, const subscription_ptr& events, uint32_t window) {
   socket_ = socket;
   events_ = events;
   auto self = shared_from_this();
@@ -111,7 +110,7 @@ void event_session::begin(std::shared_ptr<websocket> socket, const subscription_
   socket->on_drain([self] { self->top_up(1); });
   socket->on_close([events] { events->close(); });
   if (position_) send(dump_json(nlohmann::json{{"type", "position"}, {"position", *position_}}));
-  events->grant(window);
+  events->grant(window_ = window);
 }
 
 void event_session::deliver(const delivery& what) {
@@ -132,7 +131,7 @@ void event_session::deliver(const delivery& what) {
   else if (cursors)
     send(what.event.read([&](auto row) { return row_frame(row_type, row); }));
   auto socket = socket_.lock();
-  if (socket && socket->queued_bytes() < websocket::low_water_bytes) top_up(window / 2);
+  if (socket && socket->queued_bytes() < websocket::low_water_bytes) top_up(window_ / 2);
 }
 
 // The marker of a watch has no cursor.

@@ -13,6 +13,9 @@ namespace troupe {
 /// most one window of events. Made before its socket; `begin` joins the two.
 class event_session : public std::enable_shared_from_this<event_session> {
 public:
+  /// How many events can wait in memory for a client that does not read.
+  static constexpr uint32_t usual_window = 1024, tenant_window = 32;
+
   enum class dialect : uint8_t {
     lxd,    // what stock clients know: events only
     cursors // also snapshot, marker, bookmark, gap and error frames; every frame that moves the cursor carries it
@@ -31,7 +34,7 @@ public:
   void ended(const error& why);
 
   /// On the loop's thread. The socket keeps the subscription, and with it this, until it closes.
-  void begin(std::shared_ptr<websocket> socket, const subscription_ptr& events);
+  void begin(std::shared_ptr<websocket> socket, const subscription_ptr& events, uint32_t window = usual_window);
 
 private:
   void send(std::string text);
@@ -47,6 +50,7 @@ private:
   std::weak_ptr<websocket> socket_;
   std::weak_ptr<subscription> events_;
   std::atomic<uint32_t> owed_{0}; // credits used and not granted again
+  uint32_t window_ = usual_window;
 };
 
 /// Of a number of seconds, up to one day. `name`: for the error.

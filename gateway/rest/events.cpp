@@ -1,6 +1,7 @@
 #include "actors/events/durable_scope.hpp"
 #include "actors/events/event_history.hpp"
 #include "actors/records/lifecycle_event.hpp"
+#include "actors/records/project_shares.hpp"
 #include "gateway/rest/cluster/position_parameter.hpp"
 #include "gateway/rest/event_session.hpp"
 #include "gateway/rest/request.hpp"
@@ -78,6 +79,7 @@ outcome<event_filter> filter_of(const rest_request& from, bool durable) {
   auto subjects = subjects_of(from, durable);
   if (!subjects) return tl::unexpected{subjects.error()};
   if (auto good = judge_event_scope(from.head->who, durable, *subjects); !good) return tl::unexpected{good.error()};
+  TRY(check_subjects_active(from.head->who, from.with().db.read(), *subjects));
   return filter_within(from, std::move(*subjects));
 }
 
@@ -150,6 +152,7 @@ outcome<std::string> entity_of(const rest_request& from) {
     return fail(fault::invalid, "\"entity\" must be KIND/PROJECT/NAME, like instance/default/c1");
   auto project = entity.substr(first + 1, second - first - 1);
   if (!may_follow(from.head->who, project)) return fail(fault::not_found, "Project not found");
+  if (is_tenant(from.head->who)) TRY(check_not_suspended(from.with().db.read(), project));
   return history_prefix(entity.substr(0, first), project, entity.substr(second + 1));
 }
 
@@ -224,9 +227,10 @@ void open_events(const rest_request& from, open_subscription request, std::optio
           return reply_error(from, {fault::unavailable, events.error().message});
         if (!events) return reply_error(from, events.error());
         from.answer.accept_websocket([from, session, events = *events](std::shared_ptr<websocket> socket) {
-          if (from.head->who.protocol == "oidc")
+          if (from.head->who.protocol == "oidc" || (from.head->who.protocol == "unix" && is_tenant(from.head->who)))
             close_with_rights(from.context.streams, from.head->who.username, socket);
-          session->begin(std::move(socket), events);
+          session->begin(std::move(socket), events,
+                         is_tenant(from.head->who) ? event_session::tenant_window : event_session::usual_window);
         });
       },
       request);

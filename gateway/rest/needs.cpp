@@ -57,7 +57,7 @@ constexpr need need_rows[] = {
     {"/1.0/events", "project", "*", "*", "", ""},
     {"/1.0/operations/{id}/attach", "project", "", "*", "", ""},
     {"/1.0/operations", "project", "*", "", "", "*"},
-    {"/1.0/instances/{name}/network-doctor", "server", "admin", "", "", ""},
+    {"/1.0/instances/{name}/network-doctor", "instance", "can_view", "", "", ""},
     {"/1.0/instances/{name}/state", "instance", "can_view", "", "can_update_state", ""},
     {"/1.0/instances/{name}/exec", "instance", "", "can_exec", "", ""},
     {"/1.0/instances/{name}/files", "instance", "can_access_files", "can_access_files", "", "can_access_files"},
@@ -122,6 +122,8 @@ std::vector<need> needs_of_kinds() {
 
 const need* find_need(const route& row) {
   static const auto derived = needs_of_kinds();
+  static constexpr need own_backups{"/1.0/backup-jobs", "project", "operator", "operator", "", ""};
+  if (row.who == access::project && begins(row.pattern, own_backups.pattern)) return &own_backups;
   for (auto table : {std::span<const need>{derived}, std::span<const need>{need_rows}})
     for (auto& each : table)
       if (begins(row.pattern, each.pattern)) return &each;

@@ -70,7 +70,7 @@ void get_network_findings(const rest_request& from) {
 
 void get_instance_findings(const rest_request& from) {
   reply_from_blocking_thread(from, [from] {
-    return diagnose_instance(from.with(), from.head->project, from.parameter(0)).map(findings_json);
+    return diagnose_instance(from.with(), from.head->who, from.head->project, from.parameter(0)).map(findings_json);
   });
 }
 

@@ -103,7 +103,9 @@ outcome<void> send_change(const rest_request& from, change_verb verb) {
     ask_async(from, role::resources, request);
   else if (verb == change_verb::REMOVE && id.kind->type == "project" && is_true(from.http->parameter("force")))
     ask_sync(from, role::apply, "",
-             begin_changes{{.head = from.head, .deleted = record_key{table::projects, id.key()}}});
+             begin_changes{{.head = from.head,
+                            .deleted = record_key{table::projects, id.key()},
+                            .with_clients = is_true(from.http->parameter("tenant"))}});
   else if (hooks.per_member && verb != change_verb::RENAME)
     change_per_member(from, id, request);
   else if (hooks.answers_with && verb == change_verb::CREATE)

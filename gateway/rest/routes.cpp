@@ -1,5 +1,6 @@
 #include "gateway/rest/routes.hpp"
 
+#include "actors/records/project_shares.hpp"
 #include "gateway/rest/apply.hpp"
 #include "gateway/rest/bearer_identities.hpp"
 #include "gateway/rest/cluster/routes.hpp"
@@ -160,16 +161,16 @@ constexpr route own_routes[] = {
     {"GET", "/1.0/networks/{name}/load-balancers/{address}/state", access::project, get_load_balancer_state},
     {"GET", "/1.0/network-acls/{name}/log", access::project, get_acl_log},
     {"GET", "/1.0/network-doctor", access::admin, get_network_findings},
-    {"GET", "/1.0/instances/{name}/network-doctor", access::admin, get_instance_findings},
+    {"GET", "/1.0/instances/{name}/network-doctor", access::project, get_instance_findings},
     {"GET", "/1.0/backup-jobs/{name}/state", access::admin, get_job_state},
     {"POST", "/1.0/backup-jobs/{name}/state", access::admin, post_job_state, false, starts::job_without_plan},
-    {"GET", "/1.0/backup-jobs/{name}/backups", access::admin, get_stored_backups},
+    {"GET", "/1.0/backup-jobs/{name}/backups", access::project, get_stored_backups},
     {"DELETE", "/1.0/backup-jobs/{name}/backups/{backup}", access::admin, delete_stored_backup, false,
      starts::job_without_plan},
-    {"POST", "/1.0/backup-jobs/{name}/backups/{backup}/restore", access::admin, post_stored_backup, false,
+    {"POST", "/1.0/backup-jobs/{name}/backups/{backup}/restore", access::project, post_stored_backup, false,
      starts::job_without_plan},
-    {"GET", "/1.0/backup-jobs/{name}/backups/{backup}/files", access::admin, get_stored_file},
-    {"GET", "/1.0/backup-jobs/{name}/backups/{backup}/entries", access::admin, get_stored_entries},
+    {"GET", "/1.0/backup-jobs/{name}/backups/{backup}/files", access::project, get_stored_file},
+    {"GET", "/1.0/backup-jobs/{name}/backups/{backup}/entries", access::project, get_stored_entries},
     {"PUT", "/1.0/backup-jobs/{name}/backups/{backup}", access::admin, put_stored_backup, false,
      starts::job_without_plan},
     {"POST", "/1.0/replica-reports", access::admin, post_replica_report, false, starts::other},
@@ -343,6 +344,7 @@ outcome<void> judge_access(const principal& who, std::string_view project, const
   bool known = who.level == trust::full || who.level == trust::restricted;
   if (row.who == access::open || who.level == trust::full) return {};
   if (row.who == access::metrics && who.level == trust::metrics) return {};
+  if (row.who == access::project && is_tenant(who) && who.knows(project)) TRY(check_not_suspended(records, project));
   if (who.level == trust::granted) return judge_need(who, project, row, names, records);
   if (!known || row.who == access::admin) return fail(fault::forbidden, "not authorized");
   if (row.pattern.starts_with("/1.0/operations/{id}")) return {}; // the project of the operation counts

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/access/identities.hpp"
+#include "actors/records/project_homes.hpp"
 #include "gateway/http/http_server.hpp"
 #include "messages/envelope.hpp"
 #include "persist/store.hpp"
@@ -21,9 +22,8 @@ struct caller {
   int64_t until = 0;                 // from then on what was shown is worth nothing; seconds since 1970, 0: never
 };
 
-/// The project of a user of the host, and its config key that has the user's name.
+/// The project of a user of the host.
 inline std::string project_of_user(uint32_t uid) { return "user-" + std::to_string(uid); }
-inline constexpr const char* project_owner_key = "user.troupe.owner";
 
 /// Looked up for every request, so that what is removed counts no more. Cheap: one read of a record.
 caller caller_of(const http_peer& peer, const snapshot& records);

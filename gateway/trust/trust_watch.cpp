@@ -2,8 +2,10 @@
 
 #include "actors/access/access_change.hpp"
 #include "actors/messaging/cluster_view.hpp"
+#include "actors/operations/tenant_admission.hpp"
 #include "gateway/trust/event_follower.hpp"
 #include "gateway/trust/expiries.hpp"
+#include "gateway/trust/trust.hpp"
 
 #include <algorithm>
 #include <condition_variable>
@@ -60,6 +62,20 @@ std::vector<std::string> users_of_provider(const snapshot& records) {
   return out;
 }
 
+std::vector<std::string> tenants_of(const snapshot& records, const std::string& project) {
+  std::vector<std::string> out;
+  auto add = [&](const std::string& protocol, const std::string& name) {
+    auto who = with_current_permissions({.username = name, .protocol = protocol, .level = trust::none}, records);
+    if (who && is_tenant(*who) && who->knows(project)) out.push_back(name);
+  };
+  for (const auto& key : keys_of(records, table::certificates)) add("tls", key);
+  for (const auto& key : keys_of(records, table::identities))
+    add(key.substr(0, key.find('/')), key.substr(key.find('/') + 1));
+  if (auto config = project_config(records, project); config.contains(project_owner_key))
+    out.push_back(config.at(project_owner_key));
+  return out;
+}
+
 /// Whom the event is about who may do less now than before; by user name.
 std::vector<std::string> losers_of(const snapshot& records, const message<schema::Event>& event) {
   return event.read([&](schema::Event::Reader e) -> std::vector<std::string> {
@@ -69,6 +85,7 @@ std::vector<std::string> losers_of(const snapshot& records, const message<schema
     if (view(e.getAction()) == "certificate-deleted") return {name};
     if (get(context, narrowed_mark) != "true") return {};
     if (kind == "certificate") return {name};
+    if (kind == "project") return tenants_of(records, name);
     if (kind == "server") return users_of_provider(records);
     if (kind == "identity") return {name.substr(name.find('/') + 1)};
     auto was = get(context, "old_name");
@@ -97,6 +114,7 @@ void trust_watch::data::cut(message<schema::Event> event) {
   run([this, event = std::move(event)] {
     for (auto& user : losers_of(with.db.read(), event)) {
       ends->erase(user); // its next credential may expire earlier
+      post(with.find(role::operations), permissions_narrowed{user});
       lost(user);
     }
     event.read([&](schema::Event::Reader e) {
@@ -133,7 +151,7 @@ trust_watch::trust_watch(services& with, std::function<void(const std::string&)>
     : data_{std::make_shared<data>(with, std::move(lost), std::move(distrusted))} {
   event_filter filter;
   filter.subjects = {"_.certificate.>", "_.identity.>",       "_.auth-group.>", "_.identity-provider-group.>",
-                     "*.server.>",      "_.cluster-member.>", "_.cluster.>"};
+                     "*.server.>",      "_.cluster-member.>", "_.cluster.>",    "*.project.*.updated"};
   filter.types = {"lifecycle"};
   std::weak_ptr<data> weak = data_;
   data_->events.emplace(with, std::move(filter), [weak](const message<schema::Event>& event) {

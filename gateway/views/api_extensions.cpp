@@ -428,6 +428,7 @@ constexpr std::string_view extension_names[] = {
     "troupe_what_if",          // ours: see docs/how-to/high-availability.md
     "troupe_cloud_repair",     // ours: see docs/how-to/cloud-repair.md
     "troupe_watch",            // ours: see docs/how-to/controllers.md
+    "troupe_tenants",          // ours: see docs/how-to/tenants.md
     "troupe_documents",        // ours: see docs/how-to/apply.md
     "troupe_overview",         // ours: see docs/reference/metrics.md
     "troupe_usage_history",    // ours: see docs/reference/metrics.md

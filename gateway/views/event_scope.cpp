@@ -1,10 +1,14 @@
 #include "gateway/views/event_scope.hpp"
 
+#include "actors/events/event_filter.hpp"
+#include "actors/records/project_shares.hpp"
 #include "actors/records/resource_tables.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "gateway/trust/trust.hpp"
 #include "messages/config_key.hpp"
+#include "messages/percent.hpp"
 #include "messages/rights.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 
@@ -12,7 +16,9 @@ namespace troupe {
 
 namespace {
 
-std::string_view project_of(std::string_view word) { return word == "_" ? std::string_view{} : word; }
+std::string project_of(std::string_view word) {
+  return word == "_" ? "" : percent_decoded(word).value_or(std::string{word});
+}
 
 bool sees_server_events(const principal& who) { return who.may("can_view_privileged_events", the_server()); }
 
@@ -29,8 +35,8 @@ bool may_follow(const principal& who, std::string_view project) {
 }
 
 std::vector<std::string> usual_subjects(const principal& who, const std::string& project) {
-  if (!sees_server_events(who)) return {project + ".>"};
-  return {project + ".>", "_.>"};
+  if (!sees_server_events(who)) return {subject_part(project) + ".>"};
+  return {subject_part(project) + ".>", "_.>"};
 }
 
 std::vector<std::string> all_subjects_of(const principal& who, const snapshot& records) {
@@ -38,7 +44,8 @@ std::vector<std::string> all_subjects_of(const principal& who, const snapshot& r
   if (may_follow(who, "*") && sees_server_events(who)) return {"*.>"};
   std::vector<std::string> out;
   for (auto& project : keys_of(records, table::projects, ""))
-    if (may_follow(who, project)) out.push_back(project + ".>");
+    if (may_follow(who, project) && (!is_tenant(who) || check_not_suspended(records, project)))
+      out.push_back(subject_part(project) + ".>");
   if (sees_server_events(who)) out.emplace_back("_.>");
   return out;
 }
@@ -85,6 +92,14 @@ outcome<void> judge_event_scope(const principal& who, bool durable, const std::v
   });
   if (own) return {};
   return fail(fault::forbidden, "You can follow the events of your projects only");
+}
+
+outcome<void> check_subjects_active(const principal& who, const snapshot& records,
+                                    const std::vector<std::string>& subjects) {
+  if (!is_tenant(who)) return {};
+  for (const auto& subject : subjects)
+    TRY(check_not_suspended(records, project_of(subject.substr(0, subject.find('.')))));
+  return {};
 }
 
 } // namespace troupe

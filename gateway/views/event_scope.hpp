@@ -20,6 +20,9 @@ std::vector<std::string> all_subjects_of(const principal& who, const snapshot& r
 
 /// Who is restricted sees what his projects are, and nothing of the server. fault::forbidden.
 outcome<void> judge_event_scope(const principal& who, bool durable, const std::vector<std::string>& subjects);
+/// Refuses a tenant the subjects of a suspended project.
+outcome<void> check_subjects_active(const principal& who, const snapshot& records,
+                                    const std::vector<std::string>& subjects);
 
 /// May he follow what happens there? Empty: what belongs to no project, but to the server.
 bool may_follow(const principal& who, std::string_view project);

@@ -8,7 +8,9 @@
 #include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/project_shares.hpp"
 #include "gateway/views/ovn_view.hpp"
+#include "gateway/views/packet_path.hpp"
 #include "messages/try.hpp"
 #include "net/doctor/doctor.hpp"
 #include "runtime/base/text.hpp"
@@ -36,12 +38,28 @@ outcome<network_setup> setup_here(const services& with, const network_id& id) {
   return read_setup(records, *driver, network);
 }
 
+void add_listener_findings(network_findings& to, const services& with, const network_setup& setup) {
+  auto found = diagnose_listeners(with.db.read(), setup);
+  add_findings(to, url_of_in("networks", setup.network.project, setup.network.name),
+               found ? *found : finding_list{{"forward", finding::error, found.error().message}});
+}
+
+// The checks of the host send probes, and name its interfaces, firewalls and members.
+outcome<void> add_tenants_findings(network_findings& to, const services& with, const principal& who,
+                                   const network_id& id) {
+  auto setup = TRY(setup_here(with, id));
+  if (is_ovn(setup.network) && who.may("can_view", {"network", id.project, id.name}))
+    add_listener_findings(to, with, setup);
+  return {};
+}
+
 outcome<void> add_network_findings(network_findings& to, const services& with, const network_id& id) {
   auto setup = TRY(setup_here(with, id));
   add_findings(to, url_of_in("networks", id.project, id.name),
                is_ovn(setup.network)
                    ? diagnose_ovn(TRY(ovn_diagnosis_of(with, setup.network)))
                    : with.network_drivers(setup.network.type)->diagnose(setup, firewall_name(with.dir, id)));
+  add_listener_findings(to, with, setup);
   return {};
 }
 
@@ -91,7 +109,8 @@ outcome<network_findings> diagnose_networks(const services& with, const std::str
   return out;
 }
 
-outcome<network_findings> diagnose_instance(const services& with, const std::string& project, const std::string& name) {
+outcome<network_findings> diagnose_instance(const services& with, const principal& who, const std::string& project,
+                                            const std::string& name) {
   auto spec = own_instance(with.db.read(), in_project(project, name));
   if (!spec) return fail(fault::not_found, "Instance not found");
   auto status = load<schema::InstanceStatus>(with.db.read(), table::statuses, in_project(project, name))
@@ -123,7 +142,8 @@ outcome<network_findings> diagnose_instance(const services& with, const std::str
                  diagnose_nic({link_of(nic, {}), arguments, is_vm ? 0 : leader, on_bridge ? &*setup : nullptr,
                                is_vm && on_bridge && has_dhcp_lease(with, setup->network, nic.hwaddr)}));
   }
-  for (auto& id : networks) TRY(add_network_findings(out, with, id));
+  for (auto& id : networks)
+    TRY(is_tenant(who) ? add_tenants_findings(out, with, who, id) : add_network_findings(out, with, id));
   return out;
 }
 

@@ -2,11 +2,15 @@
 
 #include "actors/events/event_history.hpp"
 #include "actors/networks/setup_reader.hpp"
+#include "actors/records/listener_records.hpp"
+#include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/resources/resource_id.hpp"
+#include "gateway/views/packet_path.hpp"
 #include "gateway/views/visible_urls.hpp"
 #include "messages/try.hpp"
 #include "net/acl/evaluator.hpp"
+#include "net/bridge/fan.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
@@ -59,8 +63,9 @@ void fill_acl_step(schema::NetworkAclDecision::Step::Builder to, const snapshot&
     auto& match = verdict.matches[i];
     rules[i].setAcl(match.acl);
     rules[i].setIndex(match.index);
-    if (!who.may("can_view", {"network_acl", project, match.acl})) continue;
-    load<schema::NetworkAcl>(records, network_tables().acls, in_project(project, match.acl))->read([&](auto acl) {
+    auto key = acl_key(project, match.acl);
+    if (auto id = network_id::of_key(key); !who.may("can_view", {"network_acl", id.project, id.name})) continue;
+    load<schema::NetworkAcl>(records, network_tables().acls, key)->read([&](auto acl) {
       rules[i].setRule((verdict.direction == egress ? acl.getEgress() : acl.getIngress())[match.index]);
     });
   }
@@ -113,12 +118,17 @@ outcome<message<schema::NetworkAclDecision>> explain_packet(const services& with
   if (!driver || !driver->traits().supports_acls_and_listeners())
     return fail(fault::unsupported, "Networks of type \"" + it.type + "\" have no ACLs");
   auto setup = TRY(read_setup(records, *driver, it));
-  auto verdicts = evaluate(setup.acls, TRY(packet_of(first)));
-  if (verdicts.empty())
+  auto sent = TRY(packet_of(first));
+  auto path = TRY(path_of_packet(records, setup, sent));
+  const auto& verdicts = path.verdicts;
+  if (verdicts.empty() && path.note.empty())
     return fail(fault::invalid,
                 "Neither the source nor the destination is the address of an instance on network " + network.name);
+  if (path.note.empty() && is_clustered(records) && !is_ovn(it) && !is_fan(it.config))
+    path.note = "each cluster member has its own bridge, so the target of the request must be the instance's member";
   return message<schema::NetworkAclDecision>::make([&](schema::NetworkAclDecision::Builder out) {
-    out.setAction(word_of(final_action(verdicts)));
+    out.setAction(word_of(path.action));
+    out.setNote(path.note);
     auto steps = out.initSteps(static_cast<unsigned>(verdicts.size()));
     for (unsigned i = 0; i < steps.size(); ++i) fill_acl_step(steps[i], records, who, setup, verdicts[i]);
   });
@@ -152,7 +162,8 @@ outcome<message<schema::NetworkLoadBalancerState>> load_balancer_state(const ser
       resource_id{kind_in(network_tables().load_balancers), network.project, {network.name, address}}.load(records));
   return message<schema::NetworkLoadBalancer>::from_bytes(record).read(
       [&](schema::NetworkLoadBalancer::Reader balancer) {
-        return parse_load_balancer(balancer).map([&](const address_listener& listener) {
+        return parse_load_balancer(balancer).map([&](address_listener listener) {
+          resolve_targets(records, network, balancer.getMember(), {&listener, 1});
           auto health = backend_health(records, balancer.getMember(), network, listener.address);
           return message<schema::NetworkLoadBalancerState>::make([&](schema::NetworkLoadBalancerState::Builder out) {
             auto entries = out.initBackendHealth(balancer.getBackends().size());

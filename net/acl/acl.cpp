@@ -92,20 +92,31 @@ bool acl_setup::logs() const {
   return logs_default(policy) || std::ranges::any_of(ports, logs_default, &acl_port::policy);
 }
 
-outcome<subject_ptr> subject_reader::read(std::string_view text) {
-  if (text.empty()) return nullptr;
-  if (auto at = known_.find(text); at != known_.end()) return at->second;
+outcome<acl_subject> subject_reader::read(std::string_view text) {
+  acl_subject out;
   std::vector<address_range> ranges;
+  std::string literals;
   for (auto& item : words_of(text)) {
-    if (auto range = parse_address_range(item))
+    if (auto range = parse_address_range(item)) {
       ranges.push_back(*range);
-    else if (is_subject_name(item))
-      std::ranges::copy(TRY(resolve_(item)), std::back_inserter(ranges));
-    else
+      literals += item + ',';
+      continue;
+    }
+    if (!is_subject_name(item))
       return bad_field("a subject", item,
                        "an address, a subnet, FIRST-LAST, $SET, an ACL, @internal, @external or @NETWORK/PEER");
+    auto& part = known_[item];
+    if (!part) {
+      auto addresses = TRY(resolve_(item));
+      part = std::make_shared<address_group>(address_group{item, std::move(addresses), project_});
+    }
+    if (std::ranges::count(out, part) == 0) out.push_back(part);
   }
-  return known_.emplace(text, std::make_shared<address_list>(merged(std::move(ranges)))).first->second;
+  if (ranges.empty()) return out;
+  auto& part = known_[literals];
+  if (!part) part = std::make_shared<address_group>(address_group{"", merged(std::move(ranges))});
+  out.push_back(part);
+  return out;
 }
 
 outcome<acl_rule_lists> parse_acl(schema::NetworkAcl::Reader acl, subject_reader& subjects) {
@@ -148,6 +159,8 @@ std::vector<std::string> acl_names(const config_map& config) { return words_of(g
 acl_policy policy_of(const config_map& network, const config_map& nic) {
   acl_policy out{acl_names(network)};
   std::ranges::copy(acl_names(nic), std::back_inserter(out.acls));
+  auto unset = out.acls.empty() ? acl_action::allow : acl_action::reject;
+  std::ranges::copy(words_of(get(nic, provider_acls_option)), std::back_inserter(out.acls));
   std::ranges::sort(out.acls);
   out.acls.erase(std::unique(out.acls.begin(), out.acls.end()), out.acls.end());
   for (auto direction : {egress, ingress}) {
@@ -155,7 +168,6 @@ acl_policy policy_of(const config_map& network, const config_map& nic) {
       auto key = "security.acls.default." + word_of(direction) + '.' + name;
       return get(nic, key).empty() ? get(network, key) : get(nic, key);
     };
-    auto unset = out.acls.empty() ? acl_action::allow : acl_action::reject;
     out.defaults[direction] = {parse_action(setting("action")).value_or(unset), is_true(setting("logged"))};
   }
   return out;

@@ -20,13 +20,21 @@ inline std::string word_of(acl_action action) { return std::string{acl_action_wo
 enum acl_direction : uint8_t { egress, ingress };
 inline std::string word_of(acl_direction direction) { return direction == egress ? "egress" : "ingress"; }
 
-/// Null: any address.
-using subject_ptr = std::shared_ptr<const address_list>;
+/// The addresses of one name in a source or destination, or its literal ones. All rules share the part of a name.
+struct address_group {
+  std::string name; // empty: literal addresses
+  address_list addresses;
+  std::string project = {}; // of the name
+
+  bool is_address_set() const { return name.starts_with('$'); }
+};
+/// Empty: any address.
+using acl_subject = std::vector<std::shared_ptr<const address_group>>;
 
 struct acl_rule {
   acl_action action = acl_action::drop;
   bool enabled = true, logged = false;
-  subject_ptr source = {}, destination = {};
+  acl_subject source = {}, destination = {};
   uint8_t protocol = 0;                                // 0: any
   port_list source_ports = {}, destination_ports = {}; // empty: any
   std::optional<uint8_t> icmp_type = {}, icmp_code = {};
@@ -40,7 +48,7 @@ struct acl_policy {
     bool logged = false;
     bool operator==(const fallback&) const = default;
   };
-  std::vector<std::string> acls; // sorted
+  std::vector<std::string> acls; // sorted. One of another project than the network's is PROJECT/NAME
   std::array<fallback, 2> defaults = {};
 
   bool operator==(const acl_policy&) const = default;
@@ -62,23 +70,30 @@ struct acl_setup {
   address_list inside;         // the addresses of the network
   address_list host;           // those of the host, or of OVN's router, on it
   address_list resolvers = {}; // the DNS servers of an OVN network
+  address_list relays = {};    // the sources of packets that another member of a fan has checked already
 
   bool filters() const { return policy != acl_policy{} || !ports.empty(); }
   bool logs() const;
+  /// Whether the packet is routed to an instance from another network.
+  bool enters(const packet& it) const {
+    return !contains(inside, it.source) && contains(inside, it.destination) && !contains(host, it.destination);
+  }
 };
 
-/// The items of a source or a destination. Rules with the same text share one list.
+/// The items of a source or a destination.
 class subject_reader {
 public:
   /// `resolve` gives the addresses of "$SET", "@internal", "@external", "@NETWORK/PEER" or the name of an ACL.
   using resolver = std::function<outcome<address_list>(const std::string& name)>;
-  explicit subject_reader(resolver resolve) : resolve_{std::move(resolve)} {}
+  explicit subject_reader(resolver resolve, std::string project = {})
+      : resolve_{std::move(resolve)}, project_{std::move(project)} {}
 
-  outcome<subject_ptr> read(std::string_view text);
+  outcome<acl_subject> read(std::string_view text);
 
 private:
   resolver resolve_;
-  std::map<std::string, subject_ptr, std::less<>> known_;
+  std::string project_;
+  std::map<std::string, acl_subject::value_type> known_; // by name, or by the text of the literals
 };
 
 /// Validates and parses all rules. An error names the rule and its field.
@@ -93,5 +108,8 @@ bool has_acl_keys(const config_map& config);
 std::vector<std::string> acl_names(const config_map& config);
 /// The ACLs of both, and the NIC's defaults over the network's. With an ACL, the default is to reject.
 acl_policy policy_of(const config_map& network, const config_map& nic = {});
+
+/// An option that only the daemon gives to a NIC: the ACLs that its project imposes. They change no default action.
+inline constexpr const char* provider_acls_option = "security.acls.provider";
 
 } // namespace troupe

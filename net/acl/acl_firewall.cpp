@@ -3,6 +3,7 @@
 #include "net/acl/evaluator.hpp"
 #include "net/firewall/nft.hpp"
 #include "net/firewall/nft_text.hpp"
+#include "runtime/base/sha256.hpp"
 #include "runtime/base/text.hpp"
 
 #include <set>
@@ -11,7 +12,7 @@ namespace troupe {
 namespace {
 
 // A packet has it from the port of a NIC with its own policy until the first chain of the family inet.
-constexpr uint32_t own_port_mark = 0x175;
+constexpr uint32_t own_port_mark = 0x175, lan_to_lan_mark = 0x178;
 constexpr int both_families[] = {AF_INET, AF_INET6};
 
 std::string baseline_icmp6() {
@@ -35,55 +36,85 @@ std::string transport_match(const acl_rule& rule) {
 
 class acl_writer {
 public:
-  acl_writer(const acl_setup& setup, const std::string& bridge, uint16_t log_group)
-      : setup_{setup}, in_{"iifname " + nft_quoted(bridge) + ' '}, out_{"oifname " + nft_quoted(bridge) + ' '},
-        log_group_{log_group} {}
+  acl_writer(const acl_setup& setup, const acl_bridge& bridge)
+      : setup_{setup}, bridge_{bridge}, in_{"iifname " + nft_quoted(bridge.name) + ' '}, out_{"oifname " +
+                                                                                              nft_quoted(bridge.name) +
+                                                                                              ' '} {}
 
   std::string write() {
-    chains_ = plain_chain("acl_reject", {"    meta l4proto tcp reject with tcp reset\n    reject\n"});
+    nft_rules rejection;
+    rejection.add(in_ + "ct status dnat reject"); // the kernel would not translate a bridged reset back
+    rejection.add("meta l4proto tcp reject with tcp reset");
+    rejection.add("reject");
+    chains_ = plain_chain("acl_reject", rejection);
     for (auto direction : {egress, ingress}) add_dispatch(direction);
     add_hooks();
     add_source_guard();
+    if (!bridge_.overlay.empty()) add_relay();
     return sets_ + chains_;
   }
 
 private:
-  // Empty if the list has no address of that family.
-  std::string addresses(const address_list& list, int family) {
-    auto [at, is_new] = operands_.try_emplace({&list, family});
+  // The sets or the one element with the addresses of that family. A hash set loads several times faster than one of
+  // intervals, so the single addresses of an address set have their own.
+  const std::vector<std::string>& operands_of(const address_group& part, int family) {
+    auto [at, is_new] = operands_.try_emplace({&part, family});
     if (!is_new) return at->second;
-    auto elements = nft_elements(list, family);
-    if (elements.size() <= 1) return at->second = nft_set(elements);
-    auto name = "addresses" + std::to_string(operands_.size());
-    sets_ += "  set " + name + " {\n    type " + (family == AF_INET ? "ipv4_addr" : "ipv6_addr") +
-             "\n    flags interval\n    elements = " + nft_set(elements) + "\n  }\n";
-    return at->second = '@' + name;
+    std::vector<std::string> singles, ranges;
+    for (auto& element : nft_elements(part.addresses, family))
+      (part.is_address_set() && element.find('-') == std::string::npos ? singles : ranges)
+          .push_back(std::move(element));
+    if (part.name.empty() && ranges.size() <= 1) return at->second = ranges;
+    auto stem = nft_family(family) + '.' +
+                (part.is_address_set() ? "set." + part.name.substr(1)
+                                       : sha256_hex(part.name.empty() ? joined(ranges, ",") : part.name).substr(0, 24));
+    for (const auto* elements : {&singles, &ranges}) {
+      if (elements->empty()) continue;
+      auto name = stem + (elements == &ranges ? ".ranges" : "");
+      if (written_.insert(name).second) sets_ += named_set(name, family, elements == &ranges, *elements);
+      at->second.push_back('@' + name);
+    }
+    return at->second;
   }
 
-  // One for each family whose packets the rule can match.
-  std::vector<std::string> matches_of(const acl_rule& rule) {
-    auto transport = transport_match(rule);
-    if (!rule.source && !rule.destination) return {transport};
+  // A packet is in the subject if it fits one of these.
+  std::vector<std::string> matches_of(const acl_subject& subject, int family, const char* field) {
+    if (subject.empty()) return {""};
     std::vector<std::string> out;
+    for (const auto& part : subject)
+      for (const auto& operand : operands_of(*part, family)) out.push_back(nft_family(family) + field + operand + ' ');
+    return out;
+  }
+
+  // With several sources and destinations, the latter get the chain `helper`, so that the lines do not multiply.
+  void add_rule(nft_rules& to, const acl_rule& rule, const std::string& origin, const std::string& helper) {
+    auto transport = transport_match(rule);
+    if (rule.source.empty() && rule.destination.empty())
+      return add_verdict(to, transport, rule.action, rule.logged, origin);
     for (int family : both_families) {
       if (rule.protocol == (family == AF_INET ? int{IPPROTO_ICMPV6} : int{IPPROTO_ICMP})) continue;
-      std::string match;
-      auto add = [&](const subject_ptr& list, const char* field) {
-        auto operand = list ? addresses(*list, family) : "";
-        if (!operand.empty()) match += nft_family(family) + field + operand + ' ';
-        return !list || !operand.empty();
-      };
-      if (add(rule.source, " saddr ") && add(rule.destination, " daddr ")) out.push_back(match + transport);
+      auto sources = matches_of(rule.source, family, " saddr "),
+           destinations = matches_of(rule.destination, family, " daddr ");
+      if (sources.size() <= 1 || destinations.size() <= 1) {
+        for (const auto& source : sources)
+          for (const auto& destination : destinations)
+            add_verdict(to, transport + source + destination, rule.action, rule.logged, origin);
+        continue;
+      }
+      nft_rules lines;
+      for (const auto& destination : destinations)
+        add_verdict(lines, transport + destination, rule.action, rule.logged, origin);
+      chains_ += plain_chain(helper + nft_family(family), lines);
+      for (const auto& source : sources) to.add(source + "jump " + helper + nft_family(family));
     }
-    return out;
   }
 
   void add_verdict(nft_rules& to, const std::string& match, acl_action action, bool logged,
                    const std::string& origin) const {
     constexpr const char* verdicts[] = {"drop", "goto acl_reject", "accept"};
-    if (logged && log_group_ != 0)
-      to.add(match + "limit rate 10/second burst 20 packets log group " + std::to_string(log_group_) + " prefix \"" +
-             origin + '/' + word_of(action) + '"');
+    if (logged && bridge_.log_group != 0)
+      to.add(match + "limit rate 10/second burst 20 packets log group " + std::to_string(bridge_.log_group) +
+             " prefix \"" + origin + '/' + word_of(action) + '"');
     to.add(match + verdicts[static_cast<size_t>(action)]);
   }
 
@@ -97,8 +128,9 @@ private:
       auto name = "acl." + acl + '.' + word_of(direction) + '.' + word_of(action) + '.' + std::to_string(first);
       nft_rules lines;
       for (auto i = first; !written_.contains(name) && i < std::min(first + rules_per_chain, rules.size()); ++i)
-        for (auto& match : applies(rules[i]) ? matches_of(rules[i]) : std::vector<std::string>{})
-          add_verdict(lines, match, action, rules[i].logged, acl + '/' + word_of(direction) + '/' + std::to_string(i));
+        if (applies(rules[i]))
+          add_rule(lines, rules[i], acl + '/' + word_of(direction) + '/' + std::to_string(i),
+                   name + '.' + std::to_string(i));
       if (!lines.text.empty() && written_.insert(name).second) chains_ += plain_chain(name, lines);
       if (written_.contains(name)) to.add("jump " + name);
     }
@@ -121,9 +153,12 @@ private:
   void add_dispatch(acl_direction direction) {
     nft_rules lines;
     lines.add("meta mark " + std::to_string(probe_mark) + " accept");
+    if (direction == ingress && !bridge_.overlay.empty() && !setup_.relays.empty())
+      lines.add("iifname " + nft_quoted(bridge_.overlay) + " ip saddr " +
+                nft_set(nft_elements(setup_.relays, AF_INET)) + " accept");
     for (auto& port : setup_.ports)
       for (int family : both_families)
-        if (!port.host_name.empty())
+        if (!port.host_name.empty() || direction == ingress)
           for (auto& element : nft_elements(port.addresses, family))
             lines.add(nft_family(family) + (direction == egress ? " saddr " : " daddr ") + element + " goto " +
                       policy_chain(port.policy, direction));
@@ -131,15 +166,42 @@ private:
     chains_ += plain_chain("acl_" + word_of(direction), lines);
   }
 
+  // See lan_port_rules. The mark of a connection also keeps it from being ended after a change of the rules.
+  void add_lan_exception(nft_rules& to, acl_direction direction) const {
+    auto mark = std::to_string(direction == egress ? from_lan_mark : to_lan_mark);
+    auto match = (direction == egress ? in_ : out_) + "meta mark " + mark;
+    to.add(match + " ct state new ct mark 0 ct mark set " + mark);
+    to.add(match + " meta mark set 0 accept");
+    if (direction == egress)
+      to.add(in_ + "meta mark " + std::to_string(lan_to_lan_mark) + " meta mark set " + std::to_string(to_lan_mark) +
+             " accept");
+  }
+
+  // A forward hides its client from a target on another member. So this member applies the target's ingress rules, and
+  // then sends from an address that the other one lets pass.
+  void add_relay() {
+    auto overlay = "oifname " + nft_quoted(bridge_.overlay), relay = ip_text(bridge_.relay);
+    nft_rules translate, guard;
+    for (const auto& match : {std::string{" ct status dnat"}, " meta mark " + std::to_string(probe_mark)})
+      translate.add(overlay + match + " snat ip to " + relay);
+    guard.add(overlay + " ip saddr & 0.0.0.255 == 0.0.0.0 ip saddr " + nft_set(nft_elements(setup_.inside, AF_INET)) +
+              " drop");
+    chains_ += base_chain("acl_relay", "nat hook postrouting priority 97", translate) +
+               base_chain("acl_relay_guard", "filter hook forward priority -4", guard);
+  }
+
   // `on_link`: matches the packets that stay on the bridge.
   void add_hook(const char* name, const char* hook, const std::string& match, const std::string& on_link,
                 const std::vector<std::string>& more_baseline, acl_direction direction) {
     nft_rules lines;
+    if (!bridge_.lan_ports.empty()) add_lan_exception(lines, direction);
     lines.add("ct state established,related accept");
     lines.add(on_link + baseline_icmp6() + " accept");
     lines.add(on_link + "meta l4proto igmp accept");
     for (auto& baseline : more_baseline) lines.add(on_link + baseline + " accept");
     lines.add(match + "goto acl_" + word_of(direction));
+    if (direction == ingress && !bridge_.overlay.empty())
+      lines.add("oifname " + nft_quoted(bridge_.overlay) + " ct status dnat goto acl_ingress");
     chains_ += base_chain(name, std::string{"filter hook "} + hook, lines);
   }
 
@@ -178,12 +240,12 @@ private:
   }
 
   const acl_setup& setup_;
+  const acl_bridge& bridge_;
   std::string in_, out_;
-  uint16_t log_group_;
   std::string sets_, chains_;
-  std::map<std::pair<const address_list*, int>, std::string> operands_;
+  std::map<std::pair<const address_group*, int>, std::vector<std::string>> operands_;
   std::vector<acl_policy> policies_;
-  std::set<std::string> written_; // chains
+  std::set<std::string> written_; // chains and sets
 };
 
 // The ingress policy of a port is found by the destination address, so the port must receive no other packets.
@@ -211,6 +273,20 @@ std::string port_frame_rules(const acl_setup& setup) {
          base_chain("acl_to_port", "filter hook postrouting priority -200", to);
 }
 
+// The family inet cannot see the ports of a bridge, so marks say which packets come from a LAN or go to one.
+std::string lan_port_rules(std::vector<std::string> ports) {
+  if (ports.empty()) return {};
+  for (auto& port : ports) port = nft_quoted(port);
+  auto in = "iifname " + nft_set(ports), out = "oifname " + nft_set(ports);
+  auto mark = [](uint32_t value) { return " ether type { ip, ip6 } meta mark set " + std::to_string(value); };
+  nft_rules from, to;
+  from.add(in + mark(from_lan_mark));
+  to.add(out + mark(to_lan_mark));
+  to.add(in + ' ' + out + mark(lan_to_lan_mark));
+  return base_chain("acl_from_lan", "filter hook prerouting priority -200", from) +
+         base_chain("acl_to_lan", "filter hook forward priority -200", to);
+}
+
 // br_netfilter does not see an IP packet behind a VLAN tag.
 std::string other_frames_chain(const std::string& bridge) {
   nft_rules lines;
@@ -225,10 +301,10 @@ bool can_filter_frames() {
   return can;
 }
 
-firewall_table acl_firewall(const acl_setup& setup, const std::string& bridge, uint16_t log_group) {
+firewall_table acl_firewall(const acl_setup& setup, const acl_bridge& bridge) {
   if (!setup.filters()) return {};
-  return {acl_writer{setup, bridge, log_group}.write(),
-          port_frame_rules(setup) + (can_filter_frames() ? other_frames_chain(bridge) : "")};
+  return {acl_writer{setup, bridge}.write(), port_frame_rules(setup) + lan_port_rules(bridge.lan_ports) +
+                                                 (can_filter_frames() ? other_frames_chain(bridge.name) : "")};
 }
 
 std::optional<acl_hit> parse_log_prefix(std::string_view prefix) {

@@ -5,10 +5,21 @@
 
 namespace troupe {
 
+struct acl_bridge {
+  std::string name;
+  uint16_t log_group = 0; // of nflog; 0: nothing is logged
+  std::vector<std::string> lan_ports = {};
+  // Of a fan:
+  std::string overlay = {}; // the interface to the other members
+  cidr relay = {};          // this member's address among `acl_setup::relays`
+};
+
 /// The sets and chains that enforce the ACLs of a bridge. The rules are in the family inet, which has connection
 /// tracking and rejects on every kernel. Packets between the bridge's ports get there through br_netfilter.
-/// `log_group`: the nflog group for logged hits; 0: nothing is logged.
-firewall_table acl_firewall(const acl_setup& setup, const std::string& bridge, uint16_t log_group);
+firewall_table acl_firewall(const acl_setup& setup, const acl_bridge& bridge);
+
+/// The marks of connections with a machine behind an external interface.
+inline constexpr uint32_t from_lan_mark = 0x176, to_lan_mark = 0x177;
 
 /// Whether the kernel can match the bridge of a frame. Without that, frames other than ARP and IP pass between the
 /// ports of a bridge with ACLs. Blocks on the first call.

@@ -7,7 +7,10 @@ namespace troupe {
 namespace {
 
 bool rule_matches(const acl_rule& rule, const packet& it) {
-  auto has_address = [](const subject_ptr& list, const cidr& address) { return !list || contains(*list, address); };
+  auto has_address = [](const acl_subject& subject, const cidr& address) {
+    return subject.empty() ||
+           std::ranges::any_of(subject, [&](auto& part) { return contains(part->addresses, address); });
+  };
   auto has_port = [](const port_list& list, uint16_t port) { return list.empty() || position_of(list, port); };
   return rule.enabled && (rule.protocol == 0 || rule.protocol == it.protocol) && has_address(rule.source, it.source) &&
          has_address(rule.destination, it.destination) && has_port(rule.source_ports, it.source_port) &&
@@ -31,6 +34,7 @@ bool is_icmp_error(const packet& it) {
 }
 
 bool is_baseline(const acl_setup& setup, const packet& it) {
+  if (contains(setup.relays, it.source)) return true;
   if (contains(setup.resolvers, it.destination) && it.has_ports() && it.destination_port == 53) return true;
   bool to_host = contains(setup.host, it.destination), from_host = contains(setup.host, it.source);
   if (!to_host && !from_host && !(is_of_nic(setup, it.source) && is_of_nic(setup, it.destination))) return false;
@@ -60,10 +64,11 @@ acl_verdict verdict_of(const acl_setup& setup, acl_direction direction, const pa
 
 } // namespace
 
-std::vector<acl_verdict> evaluate(const acl_setup& setup, const packet& first) {
+std::vector<acl_verdict> evaluate(const acl_setup& setup, const packet& first, lan_ends lan) {
   std::vector<acl_verdict> out;
-  if (is_of_nic(setup, first.source)) out.push_back(verdict_of(setup, egress, first));
-  if (is_of_nic(setup, first.destination)) out.push_back(verdict_of(setup, ingress, first));
+  if (is_of_nic(setup, first.source) && !lan.source) out.push_back(verdict_of(setup, egress, first));
+  bool is_bridged_to_lan = lan.destination && is_of_nic(setup, first.source);
+  if (is_of_nic(setup, first.destination) && !is_bridged_to_lan) out.push_back(verdict_of(setup, ingress, first));
   return out;
 }
 

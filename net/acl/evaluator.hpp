@@ -20,8 +20,14 @@ struct acl_verdict {
   std::vector<match> matches = {}; // in the order of evaluation; none: the default decides
 };
 
+/// Which ends of a packet are behind an external interface of the bridge, and so no instances. The kernel chooses the
+/// port of a routed packet after the firewall, so the ingress rules apply to that one in any case.
+struct lan_ends {
+  bool source = false, destination = false;
+};
+
 /// The sender's egress and then the receiver's ingress, for each end that is a NIC of the network.
-std::vector<acl_verdict> evaluate(const acl_setup& setup, const packet& first);
+std::vector<acl_verdict> evaluate(const acl_setup& setup, const packet& first, lan_ends lan = {});
 /// That of the first verdict that does not allow the packet.
 acl_action final_action(const std::vector<acl_verdict>& verdicts);
 

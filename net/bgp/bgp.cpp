@@ -1,5 +1,6 @@
 #include "net/bgp/bgp.hpp"
 
+#include "messages/config_key.hpp"
 #include "messages/try.hpp"
 #include "net/small_file.hpp"
 #include "runtime/base/host_programs.hpp"
@@ -54,11 +55,13 @@ std::string export_filter(const bgp_server& server, int family, int session_fami
 
 // Without graceful restart, a peer forgets the prefixes of a dead host when the session ends.
 std::string session(const bgp_server& server, const bgp_peer& peer) {
-  bool binds = server.address.bytes != cidr{}.bytes && server.address.family == peer.address.family;
+  bool binds =
+      server.address.bytes != cidr{}.bytes && server.address.family == peer.address.family && peer.interface.empty();
+  auto reach = peer.interface.empty() ? "multihop" : "direct;\n  interface \"" + peer.interface + '"';
   auto out = "protocol bgp " + session_name(peer.address) + " {\n  local " +
              (binds ? ip_text(server.address) + ' ' : "") + "port " + std::to_string(server.port) + " as " +
              std::to_string(server.asn) + ";\n  neighbor " + ip_text(peer.address) + " as " + std::to_string(peer.asn) +
-             ";\n  multihop;\n  hold time " + std::to_string(peer.hold_time) +
+             ";\n  " + reach + ";\n  hold time " + std::to_string(peer.hold_time) +
              ";\n  graceful restart off;\n  connect delay time 1;\n  connect retry time 5;\n  error wait time 1, 30;\n";
   if (binds) out += "  strict bind;\n  free bind;\n";
   if (!peer.password.empty()) out += "  password \"" + peer.password + "\";\n";
@@ -96,7 +99,7 @@ outcome<std::string> ask_bird(const std::string& dir, std::string_view command) 
 
 } // namespace
 
-outcome<std::vector<bgp_peer>> bgp_peers_of(const config_map& config) {
+outcome<std::vector<bgp_peer>> bgp_peers_of(const config_map& config, const std::string& interface) {
   std::vector<bgp_peer> out;
   for (auto& [name, keys] : named_sections(config, "bgp.peers.")) {
     auto address = parse_ip(get(keys, "address"));
@@ -107,6 +110,7 @@ outcome<std::vector<bgp_peer>> bgp_peers_of(const config_map& config) {
     auto& peer =
         out.emplace_back(bgp_peer{.address = *address, .asn = *asn, .password = std::string{get(keys, "password")}});
     parse_into(get(keys, "holdtime"), peer.hold_time);
+    if (contains(*parse_cidr("fe80::/10"), *address)) peer.interface = interface;
   }
   return out;
 }
@@ -140,6 +144,15 @@ outcome<bird_files> prepare_bird(const std::string& dir, const bgp_server& serve
   return bird_files{{program, "-f", "-c", dir + "/bird.conf", "-s", dir + "/control", "-u", "bird", "-g",
                      std::to_string(entry.pw_gid)},
                     changed};
+}
+
+// The codes from 0003 to 0005 mean that it has taken the file.
+outcome<void> reconfigure_bird(const std::string& dir) {
+  auto reply = TRY(ask_bird(dir, "configure\n"));
+  auto last = split_nonempty(reply, '\n').back();
+  if (has_word("0003 0004 0005", last.substr(0, 4))) return {};
+  return fail(fault::invalid,
+              "BIRD has refused its configuration, and announces what it had before: " + std::string{last.substr(5)});
 }
 
 // A line of the reply: "1002-peer_10_0_0_1 BGP --- up 12:00:00.000 Established"

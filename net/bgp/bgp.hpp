@@ -28,10 +28,11 @@ struct bgp_peer {
   cidr address;
   uint32_t asn = 0, hold_time = 180;
   std::string password = {};
+  std::string interface = {}; // on which a link-local address is
   bool operator==(const bgp_peer&) const = default;
 };
 /// Of a network's config. An incomplete peer is left out, so that its keys can be set one by one.
-outcome<std::vector<bgp_peer>> bgp_peers_of(const config_map& config);
+outcome<std::vector<bgp_peer>> bgp_peers_of(const config_map& config, const std::string& interface = {});
 
 struct bgp_prefix {
   cidr prefix;
@@ -54,10 +55,12 @@ outcome<std::string> find_bird();
 
 struct bird_files {
   std::vector<std::string> command;
-  bool changed = false; // a running BIRD needs SIGHUP
+  bool changed = false; // a running BIRD has to read it again
 };
 /// Writes the configuration into `dir`. Blocks.
 outcome<bird_files> prepare_bird(const std::string& dir, const bgp_server& server);
+/// Has the running BIRD read its file again. `invalid`: it has refused the file. Any other error: it does not answer.
+outcome<void> reconfigure_bird(const std::string& dir);
 /// The state of each session by the peer's address, such as "Established". Blocks for up to a second.
 outcome<config_map> bgp_session_states(const std::string& dir);
 

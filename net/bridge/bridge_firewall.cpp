@@ -47,6 +47,31 @@ outcome<void> add_family(bridge_chains& to, const bridge_plan& plan, const famil
   return {};
 }
 
+std::string isolation_chain(const bridge_plan& plan) {
+  std::vector own{nft_quoted(plan.name)};
+  if (plan.overlay) own.push_back(nft_quoted(fan_link_name(plan.name)));
+  nft_rules lines;
+  lines.add("ct state established,related accept");
+  lines.add("ct status dnat accept");
+  lines.add("meta mark " + std::to_string(probe_mark) + " accept");
+  lines.add("oifname " + nft_set(own) + " iifname != " + nft_set(own) + " reject");
+  own.push_back(nft_quoted("lo"));
+  nft_rules queries; // its DNS server knows the instances' names
+  for (const auto& [family, text] : {std::pair{"ip", plan.ipv4}, {"ip6", plan.ipv6}})
+    if (auto address = parse_cidr(text))
+      queries.add("iifname != " + nft_set(own) + ' ' + family + " daddr " + ip_text(*address) +
+                  " meta l4proto { tcp, udp } th dport 53 reject");
+  return base_chain("isolation", "filter hook forward priority -3", lines) +
+         base_chain("isolated_dns", "filter hook input priority -3", queries);
+}
+
+acl_bridge acl_bridge_of(const bridge_plan& plan, const std::optional<fan_plan>& fan, uint16_t log_group) {
+  acl_bridge out{plan.name, log_group};
+  for (const auto& external : plan.external) out.lan_ports.push_back(external.name);
+  if (fan) std::tie(out.overlay, out.relay) = std::pair{fan_link_name(plan.name), fan->own.relay()};
+  return out;
+}
+
 // VXLAN has no authentication. Only members may send to the overlay, and never on behalf of an instance, whose packets
 // would get the member's address by NAT.
 std::string fan_chains(const bridge_plan& plan, const fan_plan& fan) {
@@ -84,12 +109,14 @@ outcome<firewall_table> bridge_firewall(const bridge_plan& plan, const network_s
     if (auto subnet = parse_cidr(*address)) subnets.push_back(*subnet);
   std::vector<address_range> local;
   std::ranges::transform(subnets, std::back_inserter(local), range_of);
-  auto out = acl_firewall(setup.acls, plan.name, setup.log_group);
+  auto out = acl_firewall(setup.acls, acl_bridge_of(plan, fan, setup.log_group));
+  if (is_isolated(setup.network.config)) out.inet += isolation_chain(plan);
   out.inet += base_chain("input", "filter hook input priority filter", chains.input) +
               base_chain("forward", "filter hook forward priority filter", chains.forward) +
               base_chain("postrouting", "nat hook postrouting priority 99", chains.nat_before) +
               base_chain("postrouting_after", "nat hook postrouting priority 120", chains.nat_after) +
-              listener_chains(setup.listeners, fan ? fan_link_name(plan.name) : "", merged(std::move(local))) +
+              listener_chains(setup.listeners, fan ? fan_link_name(plan.name) : "", merged(std::move(local)),
+                              setup.peer_listeners, plan.name) +
               (fan ? fan_chains(plan, *fan) : "");
   return out;
 }

@@ -69,6 +69,8 @@ inline constexpr config_key bridge_rows[] = {
     {"ipv6.routes", forms::subnets_v6, "", "Further IPv6 subnets that the host routes to the bridge"},
     {"ipv6.routing", forms::boolean, "true", "Whether IPv6 is forwarded from and to the bridge"},
     {"raw.dnsmasq", forms::text, "", "Further lines of dnsmasq's configuration. Only an administrator can change them"},
+    {"security.isolated", forms::boolean, "false",
+     "Reject connections that are routed to the bridge from other networks, except through forwards and load balancers"},
     {"tunnel.NAME.group", forms::ip, "239.0.0.1", "Multicast group of a VXLAN tunnel without a remote address"},
     {"tunnel.NAME.id", forms::range<0, 16'777'215>, "1", "VXLAN network identifier"},
     {"tunnel.NAME.interface", forms::interface_name, "",

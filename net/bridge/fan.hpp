@@ -23,6 +23,9 @@ inline uint32_t fan_overhead(int underlay_family) { return underlay_family == AF
 
 struct fan_member {
   cidr gateway, underlay;
+
+  /// See `acl_setup::relays`. No instance has the first address of a subnet.
+  cidr relay() const { return network_of(gateway); }
 };
 struct fan_plan {
   uint32_t vni = 0;

@@ -28,11 +28,11 @@ tracked_flow flow_of(const nfnl_ct* entry) {
   }
   auto delivered = sent;
   delivered.destination = bare_address(nfnl_ct_get_src(entry, reply_tuple));
-  if (!sent.has_ports()) return {sent, delivered};
+  if (!sent.has_ports()) return {sent, delivered, nfnl_ct_get_mark(entry)};
   delivered.source_port = sent.source_port = nfnl_ct_get_src_port(entry, original_tuple);
   sent.destination_port = nfnl_ct_get_dst_port(entry, original_tuple);
   delivered.destination_port = nfnl_ct_get_src_port(entry, reply_tuple);
-  return {sent, delivered};
+  return {sent, delivered, nfnl_ct_get_mark(entry)};
 }
 
 } // namespace

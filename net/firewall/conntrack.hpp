@@ -11,6 +11,7 @@ namespace troupe {
 struct tracked_flow {
   packet sent;
   packet delivered; // with the destination that NAT gave it
+  uint32_t mark = 0;
 
   bool is_translated() const {
     return sent.destination != delivered.destination || sent.destination_port != delivered.destination_port;

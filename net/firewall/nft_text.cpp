@@ -19,6 +19,24 @@ std::map<std::string_view, std::string_view> blocks_of(std::string_view body) {
   return out;
 }
 
+std::vector<std::string_view> sorted_elements(std::string_view set) {
+  set.remove_prefix(set.rfind('{') + 1);
+  auto out = split(set.substr(0, set.find(" }")), ',');
+  std::ranges::sort(out);
+  return out;
+}
+
+// `set`: "inet TABLE NAME"
+std::string changed_elements(const std::string& set, std::string_view before, std::string_view after) {
+  auto command = [&](const char* verb, const auto& of, const auto& without) {
+    std::vector<std::string_view> elements;
+    std::ranges::set_difference(of, without, std::back_inserter(elements));
+    return elements.empty() ? "" : verb + (" element " + set) + " {" + joined(elements, ",") + " }\n";
+  };
+  auto had = sorted_elements(before), has = sorted_elements(after);
+  return command("delete", had, has) + command("add", has, had);
+}
+
 std::string_view hook_of(std::string_view chain) {
   auto line = chain.substr(chain.find('\n') + 1);
   return line.starts_with("    type ") ? line.substr(0, line.find('\n')) : "";
@@ -28,22 +46,26 @@ std::string_view hook_of(std::string_view chain) {
 
 std::optional<std::string> changed_chains(const std::string& table, std::string_view before, std::string_view after) {
   auto left = blocks_of(before);
-  std::string flushes, bodies, deletions;
-  auto command = [&](const char* verb, std::string_view chain) {
-    return std::string{verb} + " chain " + table + std::string{chain.substr(chain.find(' '))} + '\n';
+  std::string flushes, sets, bodies, deletions;
+  auto command = [&](const char* verb, std::string_view object) {
+    return verb + (' ' + std::string{object}.insert(object.find(' '), ' ' + table)) + '\n';
   };
   for (auto [name, block] : blocks_of(after)) {
     auto old = left.extract(name);
     if (old && old.mapped() == block) continue;
-    if (!name.starts_with("chain ") || (old && hook_of(old.mapped()) != hook_of(block))) return std::nullopt;
+    if (old && name.starts_with("set ")) {
+      flushes += changed_elements(table + std::string{name.substr(name.find(' '))}, old.mapped(), block);
+      continue;
+    }
+    if (old && hook_of(old.mapped()) != hook_of(block)) return std::nullopt;
     if (old) flushes += command("flush", name);
-    bodies += block;
+    (name.starts_with("set ") ? sets : bodies) += block;
   }
   for (auto [name, block] : left) {
-    if (!name.starts_with("chain ")) return std::nullopt;
-    flushes += command("flush", name);
+    if (name.starts_with("chain ")) flushes += command("flush", name);
     deletions += command("delete", name);
   }
+  bodies.insert(0, sets);
   return flushes + (bodies.empty() ? "" : "table " + table + " {\n" + bodies + "}\n") + deletions;
 }
 
@@ -54,6 +76,11 @@ std::string base_chain(std::string_view name, std::string_view hook, const nft_r
 
 std::string plain_chain(std::string_view name, const nft_rules& rules) {
   return "  chain " + std::string{name} + " {\n" + rules.text + "  }\n";
+}
+
+std::string named_set(const std::string& name, int family, bool has_ranges, const std::vector<std::string>& elements) {
+  return "  set " + name + " {\n    type " + (family == AF_INET ? "ipv4_addr" : "ipv6_addr") +
+         (has_ranges ? "\n    flags interval" : "") + "\n    elements = { " + joined(elements, ", ") + " }\n  }\n";
 }
 
 std::string nft_set(const std::vector<std::string>& elements) {

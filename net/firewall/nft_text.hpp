@@ -16,9 +16,11 @@ struct nft_rules {
 /// `hook`: "filter hook input priority filter". A base chain without rules is left out.
 std::string base_chain(std::string_view name, std::string_view hook, const nft_rules& rules);
 std::string plain_chain(std::string_view name, const nft_rules& rules);
+/// A set of addresses with at least one element.
+std::string named_set(const std::string& name, int family, bool has_ranges, const std::vector<std::string>& elements);
 
-/// The commands that turn the body `before` of `table` ("inet NAME") into `after`, by writing only the chains that
-/// differ. Nullopt: a set or a hook differs, so the table must be replaced.
+/// The commands that turn the body `before` of `table` ("inet NAME") into `after`, by writing only the chains and set
+/// elements that differ. Nullopt: a hook differs, so the table must be replaced.
 std::optional<std::string> changed_chains(const std::string& table, std::string_view before, std::string_view after);
 
 /// "ip" or "ip6"

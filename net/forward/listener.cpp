@@ -1,6 +1,7 @@
 #include "net/forward/listener.hpp"
 
 #include "messages/try.hpp"
+#include "net/names.hpp"
 #include "net/network_keys.hpp"
 #include "runtime/base/text.hpp"
 
@@ -13,7 +14,7 @@ constexpr size_t port_entries_max = 1024, backends_max = 256, health_checks_max 
 constexpr size_t mapped_ports_max = 65536; // that have a target port of their own: each is an element of a map
 
 constexpr config_key forward_rows[] = {
-    {"target_address", forms::ip, "", "Default target, which gets all traffic that no port matches"}};
+    {"target_address", forms::text, "", "Address or instance that gets all traffic that no port matches"}};
 constexpr config_key load_balancer_rows[] = {
     {"healthcheck", forms::boolean, "true", "Whether backends are checked, and get no traffic while they are offline"},
     {"healthcheck.failure_count", forms::range<1, 100>, "1", "Failed checks in a row until a backend is offline"},
@@ -35,13 +36,23 @@ outcome<cidr> parse_listen_address(std::string_view text) {
   return *address;
 }
 
+bool names_instance(std::string_view text) {
+  auto name = text.substr(text.find('/') + 1);
+  return !text.starts_with('/') && is_host_label(name) && !parse_number<uint64_t>(name);
+}
+
 outcome<port_target> parse_target(const address_listener& of, const std::string& where, std::string_view address,
                                   std::string_view ports) {
   auto target = parse_ip(trimmed(address), of.address.family);
-  if (!target) return bad_listener(where, "target_address must be an IP address of the listen address's family");
+  if (!target && !names_instance(trimmed(address)))
+    return bad_listener(
+        where, "target_address must be an IP address of the listen address's family, or the name of an instance");
   auto list = parse_ports(ports);
   if (!list || position_of(*list, 0))
     return bad_listener(where, "target_port must be ports and ranges such as 80,8000-8080");
+  if (!target)
+    return port_target{
+        {}, {of.address.family, of.address.prefix, {}}, std::move(*list), true, std::string{trimmed(address)}};
   return port_target{{}, *target, std::move(*list)};
 }
 
@@ -132,6 +143,22 @@ std::string listen_ports::health_key(const port_target& target) const {
   return protocol_text(protocol) + ' ' + ip_text(target.address) + ' ' + std::to_string(target_port(target, 0));
 }
 
+std::vector<port_target> address_listener::targets() const {
+  std::vector<port_target> out;
+  for (const auto& entry : ports) out.insert(out.end(), entry.targets.begin(), entry.targets.end());
+  if (default_target || !default_instance.empty())
+    out.push_back({{}, default_target.value_or(cidr{}), {}, !default_target, default_instance});
+  return out;
+}
+
+void address_listener::resolve(const std::function<std::optional<cidr>(const std::string&)>& address_of) {
+  if (!default_instance.empty()) default_target = address_of(default_instance);
+  for (auto& entry : ports)
+    for (auto& target : entry.targets)
+      if (auto found = target.instance.empty() ? std::nullopt : address_of(target.instance))
+        std::tie(target.address, target.offline) = std::pair{*found, false};
+}
+
 bool address_listener::has_live_target() const {
   return default_target || std::ranges::any_of(ports, [](auto& entry) {
            return !std::ranges::all_of(entry.targets, &port_target::offline);
@@ -164,8 +191,11 @@ outcome<address_listener> parse_forward(schema::NetworkForward::Reader forward) 
   address_listener out;
   out.address = TRY(parse_listen_address(view(forward.getListenAddress())));
   auto config = to_map(forward.getConfig());
-  if (auto target = get(config, "target_address"); !target.empty())
-    out.default_target = TRY(parse_target(out, "config", target, {})).address;
+  if (auto target = get(config, "target_address"); !target.empty()) {
+    auto parsed = TRY(parse_target(out, "config", target, {}));
+    out.default_instance = parsed.instance;
+    if (parsed.has_address()) out.default_target = parsed.address;
+  }
   port_entries entries{out};
   for (auto port : forward.getPorts()) {
     auto target =

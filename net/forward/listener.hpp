@@ -6,6 +6,7 @@
 #include "net/ranges.hpp"
 
 #include <chrono>
+#include <functional>
 
 namespace troupe {
 
@@ -14,6 +15,10 @@ struct port_target {
   cidr address;
   port_list ports; // none: the listen port; one: for all listen ports; else one for each
   bool offline = false;
+  std::string instance = {}; // NAME or PROJECT/NAME, if that was given instead of an address
+
+  /// False while the address of its instance is not known. It is `offline` then.
+  bool has_address() const { return instance.empty() || address.bytes != cidr{}.bytes; }
 };
 
 struct listen_ports {
@@ -39,6 +44,12 @@ struct address_listener {
   std::vector<listen_ports> ports = {};
   std::optional<cidr> default_target = {};
   std::optional<health_check> check = {};
+  std::string default_instance = {};
+
+  /// Those of all ports, and then the default target.
+  std::vector<port_target> targets() const;
+  /// Gives the targets that name an instance its address.
+  void resolve(const std::function<std::optional<cidr>(const std::string& instance)>& address_of);
 
   /// Whether any packet can reach a target.
   bool has_live_target() const;
@@ -57,7 +68,9 @@ outcome<address_listener> parse_load_balancer(schema::NetworkLoadBalancer::Reade
 
 /// The chains that translate the destinations. `overlay`: the interface to the other members of a fan, if any.
 /// `subnets`: of the bridge.
+/// `of_peers` are translated only for the clients on `bridge`.
 std::string listener_chains(const std::vector<address_listener>& listeners, const std::string& overlay,
-                            const address_list& subnets);
+                            const address_list& subnets, const std::vector<address_listener>& of_peers,
+                            const std::string& bridge);
 
 } // namespace troupe

@@ -34,22 +34,30 @@ void add_port_rules(nft_rules& to, const std::string& address_match, const liste
 } // namespace
 
 std::string listener_chains(const std::vector<address_listener>& listeners, const std::string& overlay,
-                            const address_list& subnets) {
-  if (listeners.empty()) return {};
-  nft_rules translate, masquerade, jump;
-  for (auto& listener : listeners) {
+                            const address_list& subnets, const std::vector<address_listener>& of_peers,
+                            const std::string& bridge) {
+  if (listeners.empty() && of_peers.empty()) return {};
+  nft_rules translate, masquerade, jump, closed;
+  auto add = [&](const address_listener& listener, const std::string& from) {
     auto family = nft_family(listener.address.family), match = family + " daddr " + ip_text(listener.address) + ' ';
-    for (auto& entry : listener.ports) add_port_rules(translate, match, entry);
-    if (listener.default_target) translate.add(match + "dnat " + family + " to " + ip_text(*listener.default_target));
+    for (auto& entry : listener.ports) add_port_rules(translate, from + match, entry);
+    if (listener.default_target)
+      translate.add(from + match + "dnat " + family + " to " + ip_text(*listener.default_target));
+    if (from.empty()) closed.add(match + "reject"); // it was not translated, and the router would send it back
     // The reply must return through this host: also to a client on the bridge, and from another member of a fan.
     auto translated = "ct status dnat ct original " + match;
     for (auto& subnet : nft_elements(subnets, listener.address.family))
       masquerade.add(family + " saddr " + subnet + ' ' + translated + "masquerade");
     if (!overlay.empty()) masquerade.add("oifname " + nft_quoted(overlay) + ' ' + translated + "masquerade");
-  }
+  };
+  for (const auto& listener : listeners) add(listener, "");
+  for (const auto& listener : of_peers)
+    if (std::ranges::count(listeners, listener.address, &address_listener::address) == 0)
+      add(listener, "iifname " + nft_quoted(bridge) + ' ');
   jump.add("jump listeners");
   return plain_chain("listeners", translate) + base_chain("listen", "nat hook prerouting priority -100", jump) +
          base_chain("listen_on_host", "nat hook output priority -100", jump) +
+         base_chain("closed_ports", "filter hook forward priority -3", closed) +
          base_chain("hairpin", "nat hook postrouting priority 98", masquerade);
 }
 

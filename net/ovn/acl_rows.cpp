@@ -57,6 +57,13 @@ std::string protocol_match(const acl_rule& rule) {
   return out;
 }
 
+std::vector<std::string> prefixes_in(const address_list& list, int family) {
+  std::vector<std::string> out;
+  for (const auto& range : list)
+    if (range.first.family == family) std::ranges::transform(subnets_of(range), std::back_inserter(out), prefix_text);
+  return out;
+}
+
 class acl_compiler {
 public:
   explicit acl_compiler(network_rows& to) : to_{to} {}
@@ -102,6 +109,10 @@ private:
       allow("dhcp_" + ip, egress,
             ip + ".dst == {" + gateway +
                 (v4 ? ", 255.255.255.255} && udp.dst == 67" : ", ff02::1:2} && udp.dst == 547"));
+      if (std::ranges::any_of(to_.setup.listeners,
+                              [&](auto& one) { return one.check && one.address.family == it.family; }))
+        allow("health_" + ip, egress,
+              ip + ".dst == " + ip_text(it.probe_address()) + " && eth.dst == $svc_monitor_mac");
       allow("errors_" + ip, ingress,
             ip + ".src == " + gateway + (v4 ? " && icmp4.type == {3, 11, 12}" : " && icmp6.type == {1, 2, 3, 4}"));
     }
@@ -127,7 +138,7 @@ private:
       for (uint32_t i = 0; i < rules.size(); ++i) {
         auto& rule = rules[i];
         auto name = word_of(direction) + std::to_string(i);
-        auto addresses = rule.enabled ? addresses_match(group.substr(to_.prefix.size()) + '_' + name, rule) : "";
+        auto addresses = rule.enabled ? addresses_match(rule) : "";
         if (addresses.empty()) continue;
         add_acl(to_, group, name,
                 {direction, rule_priorities[static_cast<size_t>(rule.action)], rule.action,
@@ -138,34 +149,48 @@ private:
   }
 
   // Empty: no packet matches.
-  std::string addresses_match(const std::string& name, const acl_rule& rule) {
+  std::string addresses_match(const acl_rule& rule) {
     std::vector<std::string> terms;
     for (auto [family, other_icmp] : {std::pair<int, int>{AF_INET, IPPROTO_ICMPV6}, {AF_INET6, IPPROTO_ICMP}}) {
-      auto covers = [wanted = family](const subject_ptr& subject) {
-        return !subject || std::ranges::any_of(*subject, [&](auto& range) { return range.first.family == wanted; });
-      };
-      if (rule.protocol == other_icmp || !covers(rule.source) || !covers(rule.destination)) continue;
+      if (rule.protocol == other_icmp || !covers(rule.source, family) || !covers(rule.destination, family)) continue;
       auto ip = match_family(family), term = ip;
-      if (rule.source) term += " && " + ip + ".src == $" + address_set(name + "_src", *rule.source, family);
-      if (rule.destination) term += " && " + ip + ".dst == $" + address_set(name + "_dst", *rule.destination, family);
+      if (!rule.source.empty()) term += " && " + subject_match(ip + ".src", rule.source, family);
+      if (!rule.destination.empty()) term += " && " + subject_match(ip + ".dst", rule.destination, family);
       terms.push_back('(' + term + ')');
     }
     return terms.empty() ? "" : '(' + joined(terms, " || ") + ')';
   }
 
-  // Rules with the same subject share the set of the first.
-  const std::string& address_set(const std::string& name, const address_list& subject, int family) {
-    auto& key = sets_[{&subject, family}];
-    if (!key.empty()) return key;
-    std::vector<std::string> texts;
-    for (auto& range : subject)
-      if (range.first.family == family)
-        std::ranges::transform(subnets_of(range), std::back_inserter(texts), prefix_text);
-    return key = to_.add(northbound::address_set, name + '_' + match_family(family), {{{"addresses", texts}}});
+  // An address set has a row for each family, also without addresses, so that no rule depends on its content.
+  static bool has_family(const address_group& part, int family) {
+    return part.is_address_set() ||
+           std::ranges::any_of(part.addresses, [&](auto& range) { return range.first.family == family; });
+  }
+
+  static bool covers(const acl_subject& subject, int family) {
+    return subject.empty() || std::ranges::any_of(subject, [&](auto& part) { return has_family(*part, family); });
+  }
+
+  std::string subject_match(const std::string& field, const acl_subject& subject, int family) {
+    std::vector<std::string> operands;
+    for (const auto& part : subject)
+      if (has_family(*part, family)) operands.push_back(operand_of(*part, family));
+    return field + " == {" + joined(operands, ", ") + '}';
+  }
+
+  const std::string& operand_of(const address_group& part, int family) {
+    auto& out = operands_[{&part, family}];
+    if (!out.empty()) return out;
+    if (part.is_address_set())
+      return out = '$' + ovn_names{to_.setup.owner, {part.project, part.name}}.prefix + match_family(family);
+    auto prefixes = prefixes_in(part.addresses, family);
+    if (part.name.empty() && prefixes.size() == 1) return out = prefixes.front();
+    auto name = "set_" + ovn_names::hash(part.name.empty() ? joined(prefixes, ",") : part.project + '/' + part.name);
+    return out = '$' + to_.add(northbound::address_set, name + '_' + match_family(family), {{{"addresses", prefixes}}});
   }
 
   network_rows& to_;
-  std::map<std::pair<const address_list*, int>, std::string> sets_;
+  std::map<std::pair<const address_group*, int>, std::string> operands_;
 };
 
 } // namespace
@@ -181,6 +206,15 @@ std::optional<ovn_acl_name> ovn_acl_name::parse(std::string_view owner, std::str
   auto index = parse_number<uint32_t>(parts[1].substr(1));
   if (!index) return std::nullopt;
   return ovn_acl_name{prefix, std::string{parts[0]}, parts[1][0] == 'e' ? egress : ingress, *index};
+}
+
+wanted_rows address_set_rows(const ovn_names& names, const address_list& addresses) {
+  wanted_rows out{names.prefix};
+  for (int family : ip_families) {
+    auto key = out.add(northbound::address_set, match_family(family));
+    out.rows.at(key).columns["addresses"] = prefixes_in(addresses, family);
+  }
+  return out;
 }
 
 void add_acl_rows(network_rows& to) {

@@ -14,7 +14,7 @@ std::string with_port(const cidr& address, uint16_t port) { return in_brackets(a
 // The router would announce an internal listen address on the uplink, where a tenant must not choose addresses.
 std::string add_balancer(network_rows& to, const address_listener& listener, const std::string& protocol) {
   bool is_internal = to.setup.is_internal(listener.address);
-  config_map options{{"ct_flush", "true"}};
+  config_map options{{"ct_flush", "true"}, {"reject", "true"}};
   if (!is_internal && to.setup.uplink && proxies_neighbors(*to.setup.uplink)) options["neighbor_responder"] = "all";
   auto key = to.add_to(to.inner_switch, "load_balancer", northbound::load_balancer,
                        "listener_" + ip_text(listener.address) + '_' + protocol,
@@ -47,6 +47,7 @@ void add_health_check(network_rows& to, const std::string& balancer, const std::
 void add_listen_ports(network_rows& to, const address_listener& listener, const listen_ports& entry) {
   auto balancer = add_balancer(to, listener, protocol_text(entry.protocol));
   auto targets = entry.targets;
+  std::erase_if(targets, [](auto& target) { return !target.has_address(); });
   if (listener.check) std::erase_if(targets, [&](auto& target) { return !map_backend(to, balancer, target.address); });
   for (size_t position = 0, count = count_ports(entry.ports); position < count; ++position) {
     auto vip = with_port(listener.address, port_at(entry.ports, position));

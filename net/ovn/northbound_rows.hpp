@@ -8,6 +8,8 @@ namespace troupe {
 
 /// All rows of a network in the northbound database. A pure function; docs/internals/ovn.md explains the layout.
 wanted_rows northbound_rows(const ovn_setup& setup);
+/// The rows of an address set, which all networks share. Their names are those of a network "$NAME".
+wanted_rows address_set_rows(const ovn_names& names, const address_list& addresses);
 
 /// What the name of a logged ACL row stands for.
 struct ovn_acl_name {

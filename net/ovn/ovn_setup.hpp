@@ -42,6 +42,7 @@ struct ovn_nic {
   bool active = false;
   bool is_open = false; // where neither it nor DHCP has chosen an address, it may use any of the subnet
   std::string parent_port = {}, vlan = {}; // of a nested NIC
+  std::array<uint64_t, 2> rates = {};      // in bits per second, by acl_direction; 0: no limit
 
   std::optional<cidr> address(int family) const;
 };

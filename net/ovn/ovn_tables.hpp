@@ -10,7 +10,7 @@ namespace troupe {
 namespace northbound {
 inline constexpr ovsdb_table tables[] = {
     {.name = "NB_Global", .numbers = "nb_cfg sb_cfg"},
-    {.name = "Logical_Switch", .texts = "name", .references = "ports load_balancer dns_records", .maps = "external_ids"},
+    {.name = "Logical_Switch", .texts = "name", .references = "ports load_balancer dns_records qos_rules", .maps = "external_ids"},
     {.name = "Logical_Switch_Port", .texts = "name type", .text_sets = "addresses port_security parent_name",
      .number_sets = "tag_request", .flag_sets = "enabled", .references = "dhcpv4_options dhcpv6_options",
      .maps = "options external_ids"},
@@ -34,12 +34,14 @@ inline constexpr ovsdb_table tables[] = {
     {.name = "Load_Balancer", .texts = "name", .text_sets = "protocol", .references = "health_check",
      .maps = "vips ip_port_mappings options external_ids"},
     {.name = "Load_Balancer_Health_Check", .texts = "vip", .maps = "options external_ids"},
+    {.name = "QoS", .texts = "direction match", .numbers = "priority", .maps = "bandwidth external_ids",
+     .number_maps = "bandwidth"},
 };
 inline constexpr const ovsdb_table &global = tables[0], &logical_switch = tables[1], &switch_port = tables[2],
     &router = tables[3], &router_port = tables[4], &route = tables[5], &policy = tables[6], &nat = tables[7],
     &chassis_group = tables[8], &chassis = tables[9], &dhcp_options = tables[10], &dns = tables[11],
     &port_group = tables[12], &address_set = tables[13], &acl = tables[14], &meter = tables[15],
-    &meter_band = tables[16], &load_balancer = tables[17], &health_check = tables[18];
+    &meter_band = tables[16], &load_balancer = tables[17], &health_check = tables[18], &qos = tables[19];
 
 /// Enough to see how far the writer and ovn-northd have come.
 inline constexpr ovsdb_table progress_tables[] = {global, {.name = "Logical_Switch", .maps = "external_ids"}};

@@ -7,7 +7,13 @@
 namespace troupe {
 namespace {
 
-enum policy_priority { drop_unknown_source = 500, allow_peer = 600, drop_towards_uplink = 700, allow_exported = 800 };
+enum policy_priority {
+  drop_unknown_source = 500,
+  allow_peer = 600,
+  drop_towards_uplink = 700,
+  allow_exported = 800,
+  drop_closed_port = 900
+};
 
 std::string ovn_setting(const network_rows& of, const char* key) {
   return std::string{value_or_default(ovn_rows, of.setup.network.config, key)};
@@ -154,6 +160,10 @@ void add_uplink_port(network_rows& to, const std::vector<std::string>& inside,
              "inport == " + in_quotes(inner_router_port(to)) + leaves + " && " +
                  source_match(to, "exported", exported));
   add_policy(to, "not_exported", drop_towards_uplink, "inport == {" + joined(inside, ", ") + '}' + leaves);
+  for (const auto& listener : to.setup.listeners) // it was not translated, and the uplink's router would send it back
+    if (auto address = ip_text(listener.address); !to.setup.is_internal(listener.address))
+      add_policy(to, "closed_" + address, drop_closed_port,
+                 (listener.address.family == AF_INET ? "ip4.dst == " : "ip6.dst == ") + address);
   add_policy(to, "spoofed", drop_unknown_source,
              "inport == " + in_quotes(port) + " && " + source_match(to, "inside", inside_subnets));
 }

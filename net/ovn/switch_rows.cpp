@@ -66,6 +66,21 @@ void add_nic_port(network_rows& to, const ovn_nic& nic) {
             std::move(row));
 }
 
+// The burst has to hold a few of the largest offloaded segments.
+void add_rate_limit(network_rows& to, const ovn_nic& nic, acl_direction direction) {
+  constexpr uint64_t burst_kilobits_min = 2000;
+  if (nic.rates[direction] == 0) return;
+  auto kilobits = std::clamp<uint64_t>(nic.rates[direction] / 1000, 1, UINT32_MAX);
+  auto port = to.names.port(nic.key);
+  config_map bandwidth{{"rate", std::to_string(kilobits)},
+                       {"burst", std::to_string(std::max(kilobits / 5, burst_kilobits_min))}};
+  to.add_to(to.inner_switch, "qos_rules", northbound::qos, port.substr(to.prefix.size()) + '_' + word_of(direction),
+            {{{"direction", direction == egress ? "from-lport" : "to-lport"},
+              {"priority", "100"},
+              {"match", (direction == egress ? "inport == " : "outport == ") + in_quotes(port)},
+              {"bandwidth", bandwidth}}});
+}
+
 // Of an instance's NICs on the network, the first has the name.
 config_map dns_records_of(const network_rows& of) {
   auto domain = lower(value_or_default(ovn_rows, of.setup.network.config, "dns.domain"));
@@ -107,6 +122,8 @@ void add_switch_rows(network_rows& to) {
                                {"options", config_map{{"router-port", to.prefix + "router_int"}}}}});
   to.add_to(to.inner_switch, "dns_records", northbound::dns, "dns", {{{"records", dns_records_of(to)}}});
   for (auto& nic : to.setup.nics) add_nic_port(to, nic);
+  for (auto& nic : to.setup.nics)
+    for (auto direction : {egress, ingress}) add_rate_limit(to, nic, direction);
 }
 
 } // namespace troupe

@@ -31,7 +31,7 @@ bool is_default_scalar(const ovsdb_table& table, std::string_view column, const 
 nlohmann::json atom_json(const ovsdb_table& table, std::string_view column, const std::string& text) {
   if (has_word(table.references, column))
     return nlohmann::json::array({text.find('-') == text.npos ? "named-uuid" : "uuid", text});
-  if (has_word(table.numbers, column) || has_word(table.number_sets, column))
+  if (has_word(table.numbers, column) || has_word(table.number_sets, column) || has_word(table.number_maps, column))
     return parse_number<int64_t>(text).value_or(0);
   if (has_word(table.flags, column) || has_word(table.flag_sets, column)) return text == "true";
   return text;
@@ -83,7 +83,7 @@ nlohmann::json ovsdb_json(const ovsdb_table& table, std::string_view column, con
   bool is_map = has_word(table.maps, column);
   auto items = json::array();
   for (auto& [key, text] : value.entries)
-    items.push_back(is_map ? json::array({key, text}) : atom_json(table, column, key));
+    items.push_back(is_map ? json::array({key, atom_json(table, column, text)}) : atom_json(table, column, key));
   return json::array({is_map ? "map" : "set", std::move(items)});
 }
 

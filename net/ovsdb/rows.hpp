@@ -40,7 +40,8 @@ struct ovsdb_table {
   std::string_view texts = {}, numbers = {}, flags = {};
   std::string_view text_sets = {}, number_sets = {}, flag_sets = {}; // also optional values
   std::string_view references = {}, maps = {};
-  bool shares_maps = false; // other programs add keys to the maps of our rows
+  bool shares_maps = false;          // other programs add keys to the maps of our rows
+  std::string_view number_maps = {}; // those of `maps` whose values are numbers
 
   std::vector<std::string_view> columns() const;
 };

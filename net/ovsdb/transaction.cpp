@@ -54,10 +54,11 @@ struct row_comparison {
   }
 
   // A set of references may need at least one element, so the insertion comes first.
-  void mutate_references(json& to, const ovsdb_table& table, std::string_view column, const config_map& has,
-                         const config_map& wanted) const {
+  void mutate_set(json& to, const ovsdb_table& table, std::string_view column, const config_map& has,
+                  const config_map& wanted) const {
     auto stale = entries_missing_in(wanted, has);
-    std::erase_if(stale, [&](auto& entry) { return !own.contains(entry.first); });
+    if (has_word(table.references, column))
+      std::erase_if(stale, [&](auto& entry) { return !own.contains(entry.first); });
     for (auto& [verb, elements] : {std::pair{"insert", entries_missing_in(has, wanted)}, {"delete", stale}})
       if (!elements.empty()) to.push_back(json::array({column, verb, ovsdb_json(table, column, elements)}));
   }
@@ -69,11 +70,13 @@ struct row_comparison {
     for (auto column : table.columns()) {
       bool refers = has_word(table.references, column);
       if (is_foreign && !refers) continue;
-      auto wanted = resolved(row, column);
+      auto targets = refers ? resolved(row, column) : config_map{};
+      const auto& wanted = refers ? targets : row.entries(column);
       auto& present = has.entries(column);
       if (present == wanted) continue;
-      if (refers && (is_foreign || table.shares_maps || present.size() > 1 || wanted.size() > 1))
-        mutate_references(mutations, table, column, present, wanted);
+      bool has_several = present.size() > 1 || wanted.size() > 1;
+      if (refers ? is_foreign || table.shares_maps || has_several : has_several && has_word(table.text_sets, column))
+        mutate_set(mutations, table, column, present, wanted);
       else if (table.shares_maps && has_word(table.maps, column))
         add_map_mutations(mutations, column, entries_missing_in(present, wanted));
       else

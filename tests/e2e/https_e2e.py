@@ -81,11 +81,11 @@ class HttpsTest(DaemonTest):
         finally:
             connection.close()
 
-    def websocket(self, path, identity):
+    def websocket(self, path, identity, headers=""):
         """A websocket, just upgraded."""
         tls = context_of(identity).wrap_socket(socket.create_connection(("127.0.0.1", self.port), timeout=COMMAND_SECONDS))
         self.addCleanup(tls.close)
-        tls.sendall(f"GET {path} HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
+        tls.sendall(f"GET {path} HTTP/1.1\r\nHost: a\r\n{headers}Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
                     "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n".encode())
         self.assertIn(b" 101 ", tls.recv(4096))
         return tls

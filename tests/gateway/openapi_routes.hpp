@@ -61,6 +61,7 @@ constexpr parameter parameters[] = {
     {"path", "string", "The path of the file"},
     {"force", "bool", "Remove a member that is unreachable"},
     {"force-deletion", "bool", "Also stop the instance, or delete all that the project holds", "force"},
+    {"tenant", "bool", "With force: also delete the clients and groups that only this project has"},
     {"console-type", "string", "vga returns a screenshot of a VM, as PNG", "type"},
     {"dry-run", "bool", "Report the differences, and change nothing"},
     {"members", "string", "Names of cluster members, separated by commas"},

@@ -65,16 +65,16 @@ inline std::vector<capnp::StructSchema> named_structs() {
       s::SnapshotSpec, s::CreateInstance, s::UpdateInstance, s::SnapshotsPost, s::SnapshotPut, s::SnapshotPost,
       s::RetainedSnapshot, s::RebuildInstance, s::ChangeInstanceState, s::RenameInstance, s::ExecInstance,
       s::InstanceConsole, s::InstanceState, s::UefiVariables, s::Rename, s::NetworkLease, s::NetworkState,
-      s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation, s::OperationDetails,
-      s::Progress, s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut, s::SinkStatus, s::DeadLetter,
-      s::JobState, s::JobResult, s::JobStatePost, s::StoredBackup, s::StoredBackupPost, s::StoredBackupPut,
-      s::StoredFile, s::ReplicaReport, s::PoolSpec, s::PoolsPost, s::PoolPut, s::VolumeSpec, s::VolumesPost,
-      s::VolumePut, s::VolumePost, s::PoolResources, s::VolumeState, s::VolumeSnapshotSpec, s::VolumeSnapshotsPost,
-      s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning, s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan,
-      s::CloudInventory, s::LossForecast, s::ApplyPost, s::RevertPost, s::ChangePlan, s::Overview, s::BackupStatus,
-      s::UsageHistory, s::IdentitiesBearerPost, s::IdentityBearerTokenPost, s::IdentityBearerToken, s::Document,
-      s::DocumentReleasePost, s::ResourceId, s::TrashEntry, s::TrashRestorePost, s::HistoryErasePost, s::HistoryErasure,
-      s::EventType, s::InstanceConditions>();
+      s::ProjectTotals, s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation,
+      s::OperationDetails, s::Progress, s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut,
+      s::SinkStatus, s::DeadLetter, s::JobState, s::JobResult, s::JobStatePost, s::StoredBackup, s::StoredBackupPost,
+      s::StoredBackupPut, s::StoredFile, s::ReplicaReport, s::PoolSpec, s::PoolsPost, s::PoolPut, s::VolumeSpec,
+      s::VolumesPost, s::VolumePut, s::VolumePost, s::PoolResources, s::VolumeState, s::VolumeSnapshotSpec,
+      s::VolumeSnapshotsPost, s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning, s::WarningPut, s::Cloud,
+      s::CloudPost, s::CloudPlan, s::CloudInventory, s::LossForecast, s::ApplyPost, s::RevertPost, s::ChangePlan,
+      s::Overview, s::BackupStatus, s::UsageHistory, s::IdentitiesBearerPost, s::IdentityBearerTokenPost,
+      s::IdentityBearerToken, s::Document, s::DocumentReleasePost, s::ResourceId, s::TrashEntry, s::TrashRestorePost,
+      s::HistoryErasePost, s::HistoryErasure, s::EventType, s::InstanceConditions>();
 }
 
 /// An object that a handler composes. `parts`: the structs whose fields it has, and further fields as NAME:TYPE.
@@ -94,7 +94,7 @@ inline const std::vector<shape> shapes = {
                      "columns:[string] create_fields:[KindField] update_fields:[KindField] example:object"},
     {"KindField", "name:string type:string"},
     {"Actor", "id:string parent:string mailbox:integer handled:integer busy_ns:integer restarts:integer waiting_for:string"},
-    {"ProjectState", "resources:{ProjectUsage}"},
+    {"ProjectState", "resources:{ProjectUsage} shares:{ProjectUsage} totals:[ProjectTotals]"},
     {"ProjectUsage", "Limit:integer Usage:integer"},
     {"Certificate", "Certificate access_entitlements:[string]"},
     {"Identity", "Identity access_entitlements:[string]"},

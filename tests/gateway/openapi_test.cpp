@@ -40,13 +40,14 @@ group group_of(const resource_kind& kind, schema_set& schemas) {
   auto one = " " + std::string{kind.url.substr(kind.collection().size())}, noun = kind.noun();
   std::string scope = kind.in_project() ? "project " : "", member = kind.type == "network" ? "target " : "";
   group out{std::string{root.substr(0, root.find('/'))}, std::string{kind.collection()}, {}};
-  out.entries = {{"GET", "List the " + noun + " resources", "", "list:" + name,
-                  scope + (kind.in_project() ? "all-projects " : "") + "filter entitlements"},
-                 {"POST", "Create one " + noun, post, member.empty() ? "created" : "created done", scope + member},
-                 {"GET" + one, "Get the " + noun, "", name, scope + member + "entitlements"},
-                 {"PUT" + one, "Update the " + noun, put, "done", scope + member + "If-Match"},
-                 {"PATCH" + one, "Change fields of the " + noun, put, "done", scope + member + "If-Match"},
-                 {"DELETE" + one, "Delete the " + noun, "", "done", kind.type == "project" ? "force-deletion" : scope}};
+  out.entries = {
+      {"GET", "List the " + noun + " resources", "", "list:" + name,
+       scope + (kind.in_project() ? "all-projects " : "") + "filter entitlements"},
+      {"POST", "Create one " + noun, post, member.empty() ? "created" : "created done", scope + member},
+      {"GET" + one, "Get the " + noun, "", name, scope + member + "entitlements"},
+      {"PUT" + one, "Update the " + noun, put, "done", scope + member + "If-Match"},
+      {"PATCH" + one, "Change fields of the " + noun, put, "done", scope + member + "If-Match"},
+      {"DELETE" + one, "Delete the " + noun, "", "done", kind.type == "project" ? "force-deletion tenant" : scope}};
   if (kind.renamable)
     out.entries.push_back(
         {"POST" + one, "Rename the " + noun, "Rename", kind.type == "project" ? "async" : "created", scope});

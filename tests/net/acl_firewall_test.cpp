@@ -132,6 +132,7 @@ private:
 struct generator {
   std::mt19937 random;
   const std::vector<endpoint>& ends;
+  acl_subject sets = {};
 
   size_t below(size_t limit) { return random() % limit; }
   template <class T>
@@ -142,7 +143,7 @@ struct generator {
   uint16_t port() { return pick<uint16_t>({1, 53, 67, 68, 79, 80, 81, 443, 546, 547, 65535}); }
   uint8_t icmp_type(bool v4) { return v4 ? pick<uint8_t>({0, 8, 8, 13}) : pick<uint8_t>({128, 128, 129, 133, 134}); }
 
-  subject_ptr subject() {
+  address_list addresses() {
     std::vector<std::string> texts;
     for (auto left = below(4); left > 0; --left)
       texts.push_back(
@@ -150,7 +151,16 @@ struct generator {
               ? ends[below(ends.size())].addresses[below(2)]
               : pick<std::string>({"0.0.0.0/0", "::/0", "10.190.40.0/30", "10.190.40.3-10.190.40.200", "192.0.2.0/24",
                                    "fd42:190:40::/126", "fd42:190:40::2-fd42:190:40::3", "2001:db8::/32"}));
-    return texts.empty() && below(8) != 0 ? nullptr : std::make_shared<address_list>(address_list_of(texts));
+    return address_list_of(texts);
+  }
+
+  // The sets keep their names from one setup to the next, so their elements are changed in place.
+  acl_subject subject() {
+    acl_subject out;
+    for (const auto& set : sets)
+      if (below(4) == 0) out.push_back(set);
+    if (below(2) == 0) out.push_back(std::make_shared<address_group>(address_group{"", addresses()}));
+    return out;
   }
 
   port_list ports() {
@@ -183,6 +193,8 @@ struct generator {
   }
 
   acl_setup setup() {
+    for (const auto* name : {"$one", "$two", "three"})
+      sets.push_back(std::make_shared<address_group>(address_group{name, addresses()}));
     acl_setup out{.policy = policy(),
                   .inside = address_list_of({"10.190.40.0/24", "fd42:190:40::/64"}),
                   .host = address_list_of({"10.190.40.1", "fd42:190:40::1"})};

@@ -51,6 +51,7 @@ capnp::Data::Reader as_data(const std::string& text) {
 void fill_mount(schema::MountView::Builder to, const mount_plan& mount) {
   to.setSource(mount.source);
   to.setBeneath(mount.beneath);
+  to.setUser(kj::arrayPtr(mount.user.data(), mount.user.size()));
   to.setPath(mount.path);
   to.setOptions(mount.options);
   to.setPropagation(mount.propagation);

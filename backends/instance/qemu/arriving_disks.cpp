@@ -16,7 +16,7 @@ namespace {
 bool holds_nothing(const unique_fd& file) { return ::lseek(file.get(), 0, SEEK_DATA) < 0 && errno == ENXIO; }
 
 outcome<void> sort_disk(const drive_plan& drive, const machine_layout& source, bool is_received, arriving_disks& into) {
-  auto file = open_beneath(drive.file, drive.beneath, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  auto file = open_beneath(drive.file, drive.beneath, O_RDONLY | O_CLOEXEC | O_NONBLOCK, drive.user);
   if (!file) return fail_errno(errno, "cannot open " + drive.file + " on the target");
   auto there = source.disks.find(device_id(drive.device));
   auto size = TRY(disk_size(file));

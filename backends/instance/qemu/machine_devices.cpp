@@ -94,9 +94,9 @@ outcome<drive_file> open_drive(const drive_plan& plan, uint32_t mark, bool takes
   bool readonly = plan.readonly || plan.kind == drive_kind::cdrom;
   int mode = (readonly ? O_RDONLY : O_RDWR) | O_CLOEXEC | O_NONBLOCK; // nothing here may be waited for
   drive_file out;
-  out.fd = open_beneath(plan.file, plan.beneath, mode | O_DIRECT);
+  out.fd = open_beneath(plan.file, plan.beneath, mode | O_DIRECT, plan.user);
   out.direct = out.fd && plan.cache == "none";
-  if (!out.fd && errno == EINVAL) out.fd = open_beneath(plan.file, plan.beneath, mode);
+  if (!out.fd && errno == EINVAL) out.fd = open_beneath(plan.file, plan.beneath, mode, plan.user);
   if (!out.fd) return fail_errno(errno, "Device \"" + plan.device + "\": cannot open " + plan.file);
   struct stat st {};
   if (::fstat(out.fd.get(), &st) < 0) return fail_errno(errno, "Device \"" + plan.device + "\"");

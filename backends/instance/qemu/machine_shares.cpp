@@ -96,7 +96,7 @@ outcome<std::optional<machine_share>> start_share(const share_host& host, const 
   auto refused = [&plan](fault code, const std::string& why) {
     return fail(code, "Device \"" + plan.device + "\": " + why);
   };
-  auto folder = open_beneath(plan.source, plan.beneath, O_PATH | O_DIRECTORY);
+  auto folder = open_beneath(plan.source, plan.beneath, O_PATH | O_DIRECTORY, plan.user);
   if (!folder && errno == ENOENT && !plan.required) return std::nullopt;
   if (!folder && errno == ENOTDIR)
     return refused(fault::invalid,

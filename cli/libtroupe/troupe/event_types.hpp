@@ -191,7 +191,7 @@ struct project_created : event_context { static constexpr auto event_action = "p
 struct project_deleted : event_context { static constexpr auto event_action = "project-deleted", event_subject = "*.project.*.deleted"; };
 struct project_deletion_forced : event_context { static constexpr auto event_action = "project-deletion-forced", event_subject = "*.project.*.deletion-forced"; };
 struct project_renamed : event_context { static constexpr auto event_action = "project-renamed", event_subject = "*.project.*.renamed"; auto old_name() const { return string_at("old_name"); } };
-struct project_updated : event_context { static constexpr auto event_action = "project-updated", event_subject = "*.project.*.updated"; };
+struct project_updated : event_context { static constexpr auto event_action = "project-updated", event_subject = "*.project.*.updated"; auto narrowed() const { return string_at("narrowed"); } };
 struct replication_job_created : event_context { static constexpr auto event_action = "replication-job-created", event_subject = "*.replication-job.*.created"; };
 struct replication_job_deleted : event_context { static constexpr auto event_action = "replication-job-deleted", event_subject = "*.replication-job.*.deleted"; };
 struct replication_job_failed : event_context { static constexpr auto event_action = "replication-job-failed", event_subject = "*.replication-job.*.failed"; auto action() const { return string_at("action"); } auto error() const { return string_at("error"); } auto operation() const { return string_at("operation"); } };

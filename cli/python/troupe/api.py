@@ -261,9 +261,9 @@ class Api(Routes):
         """Update the backup job."""
         return cast("m.OperationPlan", await self._send("PUT", f"/1.0/backup-jobs/{part(name)}", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "If-Match": if_match, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def get_backup_job_backups(self, name: str, *, target: str | None = None) -> list[m.StoredBackup]:
+    async def get_backup_job_backups(self, name: str, *, project: str | None = None, target: str | None = None) -> list[m.StoredBackup]:
         """List the backups in a job's repository."""
-        return cast("list[m.StoredBackup]", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/backups", None, {"target": target}, {}))
+        return cast("list[m.StoredBackup]", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/backups", None, {"project": project, "target": target}, {}))
 
     async def delete_backup_job_backup(self, name: str, backup: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> Started:
         """Delete a backup from the repository."""
@@ -273,17 +273,17 @@ class Api(Routes):
         """Pin or unpin a backup."""
         return cast("Started", await self._send("PUT", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}", body, {"target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def get_backup_job_backup_entries(self, name: str, backup: str, *, path: str | None = None, target: str | None = None) -> list[m.StoredFile]:
+    async def get_backup_job_backup_entries(self, name: str, backup: str, *, path: str | None = None, project: str | None = None, target: str | None = None) -> list[m.StoredFile]:
         """List a directory in a backup."""
-        return cast("list[m.StoredFile]", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/entries", None, {"path": path, "target": target}, {}))
+        return cast("list[m.StoredFile]", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/entries", None, {"path": path, "project": project, "target": target}, {}))
 
-    async def get_backup_job_backup_files(self, name: str, backup: str, *, path: str | None = None, target: str | None = None) -> bytes:
+    async def get_backup_job_backup_files(self, name: str, backup: str, *, path: str | None = None, project: str | None = None, target: str | None = None) -> bytes:
         """Download a file from a backup, or a directory as a tar archive."""
-        return cast("bytes", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/files", None, {"path": path, "target": target}, {}))
+        return cast("bytes", await self._send("GET", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/files", None, {"path": path, "project": project, "target": target}, {}))
 
-    async def post_backup_job_backup_restore(self, name: str, backup: str, body: m.StoredBackupPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, target: str | None = None) -> Started:
+    async def post_backup_job_backup_restore(self, name: str, backup: str, body: m.StoredBackupPost | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, target: str | None = None) -> Started:
         """Restore an instance, a volume or the configuration."""
-        return cast("Started", await self._send("POST", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/restore", body, {"target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("Started", await self._send("POST", f"/1.0/backup-jobs/{part(name)}/backups/{part(backup)}/restore", body, {"project": project, "target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_backup_job_state(self, name: str) -> list[m.JobState]:
         """Get a backup job's state on each cluster member."""
@@ -825,9 +825,9 @@ class Api(Routes):
         """Write a template."""
         return cast("m.Empty", await self._send("POST", f"/1.0/instances/{part(name)}/metadata/templates", body, {"path": path, "project": project}, {"X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def get_instance_network_doctor(self, name: str) -> list[m.NetworkFinding]:
+    async def get_instance_network_doctor(self, name: str, *, project: str | None = None) -> list[m.NetworkFinding]:
         """Check an instance's NICs and their networks."""
-        return cast("list[m.NetworkFinding]", await self._send("GET", f"/1.0/instances/{part(name)}/network-doctor", None, {}, {}))
+        return cast("list[m.NetworkFinding]", await self._send("GET", f"/1.0/instances/{part(name)}/network-doctor", None, {"project": project}, {}))
 
     async def post_instance_rebuild(self, name: str, body: m.RebuildInstance | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> Started:
         """Rebuild an instance from an image."""
@@ -1445,13 +1445,13 @@ class Api(Routes):
         """Create one project."""
         return cast("m.OperationPlan", await self._send("POST", "/1.0/projects", body, {"plan": True, }, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-Plan": x_troupe_if_plan}))
 
-    async def delete_project(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None) -> m.Empty:
+    async def delete_project(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None, tenant: bool | None = None) -> m.Empty:
         """Delete the project."""
-        return cast("m.Empty", await self._send("DELETE", f"/1.0/projects/{part(name)}", None, {"force": force}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/projects/{part(name)}", None, {"force": force, "tenant": tenant}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def plan_delete_project(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None) -> m.OperationPlan:
+    async def plan_delete_project(self, name: str, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, force: bool | None = None, tenant: bool | None = None) -> m.OperationPlan:
         """Delete the project."""
-        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/projects/{part(name)}", None, {"plan": True, "force": force}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+        return cast("m.OperationPlan", await self._send("DELETE", f"/1.0/projects/{part(name)}", None, {"plan": True, "force": force, "tenant": tenant}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_project(self, name: str, *, with_access_entitlements: str | None = None) -> m.ProjectResource:
         """Get the project."""

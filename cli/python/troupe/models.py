@@ -858,6 +858,7 @@ NetworkAcl = TypedDict("NetworkAcl", {
 }, total=False)
 NetworkAclDecision = TypedDict("NetworkAclDecision", {
     "action": str,
+    "note": str,
     "steps": "list[NetworkAclDecisionStep]",
 }, total=False)
 NetworkAclDecisionMatch = TypedDict("NetworkAclDecisionMatch", {
@@ -1356,6 +1357,17 @@ ProjectResource = TypedDict("ProjectResource", {
 }, total=False)
 ProjectState = TypedDict("ProjectState", {
     "resources": "dict[str, ProjectUsage]",
+    "shares": "dict[str, ProjectUsage]",
+    "totals": "list[ProjectTotals]",
+}, total=False)
+ProjectTotals = TypedDict("ProjectTotals", {
+    "cpu_milliseconds": int,
+    "disk_read": int,
+    "disk_written": int,
+    "memory_mib_seconds": int,
+    "month": str,
+    "network_received": int,
+    "network_sent": int,
 }, total=False)
 ProjectUsage = TypedDict("ProjectUsage", {
     "Limit": int,

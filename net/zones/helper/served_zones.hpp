@@ -22,7 +22,7 @@ using packet_ptr = std::unique_ptr<ldns_pkt, freed_by<ldns_pkt_free>>;
 struct peer {
   std::string key_name;
   std::optional<cidr> address;
-  uint16_t port = 53;
+  uint16_t port = 53; // 0: it gets no NOTIFY
   std::string secret; // in Base64; empty: none
 
   bool operator==(const peer&) const = default;

@@ -108,7 +108,7 @@ void zone_server::send_notifications() {
     auto message = notify_message(zones_.at(it.zone), it.to, it.id);
     for (auto& [address, udp, tcp] : listeners_) {
       bool is_dual = address.family == AF_INET6 && address.bytes == cidr{}.bytes;
-      if (!is_dual && address.family != it.to.address->family) continue;
+      if (it.to.port == 0 || (!is_dual && address.family != it.to.address->family)) continue;
       ip_socket_address to{*it.to.address, it.to.port, address.family};
       ::sendto(udp.get(), message.data(), message.size(), 0, to.raw(), to.size);
     }

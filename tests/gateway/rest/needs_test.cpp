@@ -16,7 +16,7 @@ TEST_CASE("every route is open to who has some right, but for these") {
     if (row.who == access::open) continue;
     CAPTURE(row.method, row.pattern);
     bool named = std::any_of(closed.begin(), closed.end(), [&](auto& each) { return row.pattern.starts_with(each); });
-    CHECK(need_of(row).empty() == named);
+    CHECK(need_of(row).empty() == (named && row.who != access::project)); // a tenant restores its own backups
   }
 }
 

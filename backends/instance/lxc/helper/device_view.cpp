@@ -138,7 +138,7 @@ outcome<device_tree> open_mount(schema::MountView::Reader from, const id_maps& i
   if (source.empty()) {
     tree = open_tmpfs(text(from.getOptions()), root_in(ids));
   } else {
-    auto opened = open_beneath(source, text(from.getBeneath()), O_PATH);
+    auto opened = open_source_of(from, O_PATH);
     if (!opened && errno == ENOENT && !from.getRequired()) return device_tree{};
     if (!opened) return fail_errno(errno, "Cannot open the disk's source " + source);
     tree = open_source(opened.get(), source, from);

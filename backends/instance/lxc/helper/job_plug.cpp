@@ -78,7 +78,7 @@ struct look {
     auto mount = request.getMount();
     is_tmpfs = mount.getSource().size() == 0;
     if (is_tmpfs) return;
-    auto file = open_beneath(text(mount.getSource()), text(mount.getBeneath()), O_PATH);
+    auto file = open_source_of(mount, O_PATH);
     known = file && ::fstat(file.get(), &source) == 0; // the host may have it no more
   }
 
