@@ -4,6 +4,7 @@
 #include "net/packet.hpp"
 #include "net/socket_address.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <sys/epoll.h>
 
@@ -16,7 +17,7 @@ struct probe_round : std::enable_shared_from_this<probe_round> {
   std::vector<unique_fd> sockets;
   unique_fd events{::epoll_create1(EPOLL_CLOEXEC)};
   size_t waiting = 0;
-  loop::handle_ptr readable, timer;
+  loop::handle_ptr readable, timer, last_timer;
 
   void start(const probed_port& it) {
     bool tcp = it.protocol == IPPROTO_TCP;
@@ -48,11 +49,22 @@ struct probe_round : std::enable_shared_from_this<probe_round> {
     if (waiting == 0) finish();
   }
 
+  // ARP and NDP take three seconds to find that no host has an address. Until then, silence says nothing.
+  void time_out(loop& io, std::chrono::milliseconds waited) {
+    constexpr std::chrono::milliseconds resolution_time{3500};
+    for (size_t i = 0; i < sockets.size(); ++i)
+      if (states[i] != port_state::open) sockets[i].reset();
+    waiting = std::ranges::count_if(sockets, [](auto& one) { return static_cast<bool>(one); });
+    if (waiting == 0 || waited >= resolution_time) return finish();
+    last_timer = io.after(resolution_time - waited, [round = shared_from_this()] { round->finish(); });
+  }
+
   // The timer holds the round.
   void finish() {
     auto alive = shared_from_this();
     readable.reset();
     timer.reset();
+    last_timer.reset();
     then(std::move(states));
   }
 };
@@ -66,7 +78,7 @@ void probe_ports(loop& io, std::vector<probed_port> ports, std::chrono::millisec
     round->then = then;
     for (auto& port : ports) round->start(port);
     if (round->waiting == 0) return round->finish();
-    round->timer = io.after(timeout, [round] { round->finish(); });
+    round->timer = io.after(timeout, [round, &io, timeout] { round->time_out(io, timeout); });
     round->readable = io.watch_readable(round->events.get(), [raw = round.get()] { raw->read(); });
   });
 }
