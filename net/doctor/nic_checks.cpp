@@ -2,6 +2,7 @@
 #include "net/doctor/doctor.hpp"
 #include "net/doctor/foreign_firewall.hpp"
 #include "net/links.hpp"
+#include "net/ovn/ovn_config.hpp"
 #include "net/routes.hpp"
 #include "runtime/base/text.hpp"
 
@@ -68,12 +69,19 @@ struct nic_doctor {
       if (std::ranges::count(addresses, allowed.family, &cidr::family) > 0 &&
           std::ranges::count(addresses, allowed) == 0)
         return fail("dhcp", "OVN drops its packets, because it does not use its address " + ip_text(allowed));
+    auto filters_out = [&](const auto& port) {
+      return port.host_name == nic.link.host_name && !contains(port.addresses, own);
+    };
+    if (nic.network && nic.link.what == nic_kind::bridged && std::ranges::any_of(nic.network->acls.ports, filters_out))
+      return fail("firewall", "its ACLs drop all packets of " + ip_text(own) + "; make that the NIC's " +
+                                  family_word(own.family) + ".address");
     out.push_back({"dhcp", finding::ok, "NIC " + nic.link.name + " has the address " + ip_text(own)});
     if (auto inside = netlink::open_route_socket_of(nic.leader);
         inside && link_towards(inside->get(), remote_address(own.family)) == 0)
       fail("forwarding", "the instance has no default route", "ip route add default via " + gateway_of(own),
            finding::warning);
     if (nic.network) check_acls(own);
+    if (nic.network) check_ingress(own);
   }
 
   std::string gateway_of(const cidr& address) const {
@@ -90,10 +98,25 @@ struct nic_doctor {
     auto cause = rules.empty() ? "the default egress action"
                                : "egress rule " + std::to_string(rules[0].index + 1) + " of ACL " + rules[0].acl;
     fail("firewall", "its ACLs do not allow HTTPS to the Internet (" + cause + ')', {}, finding::warning);
-    auto& network = nic.network->network;
-    out.back().fix = {"troupe network acl explain " + network.name + ' ' + ip_text(own) + ' ' +
-                      ip_text(first.destination) + " tcp 443" +
-                      (network.project == "default" ? "" : " --project " + network.project)};
+    out.back().fix = {explain_command(ip_text(own) + ' ' + ip_text(first.destination) + " tcp 443")};
+  }
+
+  // No ACL is likely to name the first of these ports, so it stands for most.
+  void check_ingress(const cidr& own) {
+    std::vector<std::string> denied;
+    for (uint16_t port : {49'998, 22, 80, 443})
+      if (final_action(evaluate(nic.network->acls, {remote_address(own.family), own, IPPROTO_TCP, 49'999, port})) !=
+          acl_action::allow)
+        denied.push_back(port == 49'998 ? "the ports that no rule allows" : "TCP port " + std::to_string(port));
+    if (denied.empty()) return;
+    fail("firewall", "its ACLs deny ingress from outside to " + joined(denied, ", "), {}, finding::warning);
+    out.back().fix = {explain_command("CLIENT " + ip_text(own) + " tcp PORT")};
+  }
+
+  std::string explain_command(const std::string& packet) const {
+    const auto& network = nic.network->network;
+    return "troupe network acl explain " + network.name + ' ' + packet +
+           (network.project == "default" ? "" : " --project " + network.project);
   }
 
   void check_vm(const std::optional<link_facts>& end) {
