@@ -168,15 +168,30 @@ bool refers_to(const document_entry& one, const document_entry& other) {
 }
 
 void append_in_order(std::vector<document_entry>& into, const std::vector<document_entry>& entries) {
-  std::vector<bool> is_placed(entries.size());
+  std::vector<bool> is_placed(entries.size()), is_appended(entries.size());
   std::function<void(size_t)> place = [&](size_t i) {
     if (is_placed[i]) return;
     is_placed[i] = true;
-    for (size_t other = 0; other < entries.size(); ++other)
-      if (!is_placed[other] && refers_to(entries[i], entries[other])) place(other);
-    into.push_back(entries[i]);
+    bool names_later = false;
+    for (size_t other = 0; other < entries.size(); ++other) {
+      if (is_appended[other] || !refers_to(entries[i], entries[other])) continue;
+      place(other);
+      names_later |= !is_appended[other];
+    }
+    into.emplace_back(entries[i]).names_later_entry = names_later;
+    is_appended[i] = true;
   };
   for (size_t i = 0; i < entries.size(); ++i) place(i);
+}
+
+void put_imposed_acls_first(std::vector<document_entry>& entries) {
+  if (std::ranges::none_of(entries, [](const auto& one) {
+        return one.values.contains({"config", "restricted.networks.acls"});
+      }))
+    return;
+  std::stable_partition(entries.begin(), entries.end(), [](const auto& one) {
+    return one.of.project == "default" && has_word("network_address_set network_acl", one.of.type);
+  });
 }
 
 outcome<void> check_document_shape(const nlohmann::json& document) {
@@ -238,6 +253,7 @@ outcome<apply_document> parse_document(std::string_view text, const std::string&
     }
     append_in_order(out.entries, entries);
   }
+  put_imposed_acls_first(out.entries);
   return out;
 }
 

@@ -23,8 +23,9 @@ const std::vector<document_list>& document_lists();
 
 struct document_entry : declared_resource {
   const document_list* list = nullptr;
-  nlohmann::json body; // of its create
-  std::string target;  // the cluster member for a new instance or volume
+  nlohmann::json body;            // of its create
+  std::string target;             // the cluster member for a new instance or volume
+  bool names_later_entry = false; // in a cycle
 };
 
 struct apply_document {

@@ -2,6 +2,7 @@
 
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/project_shares.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "gateway/apply/applied_record.hpp"
 #include "gateway/apply/document_records.hpp"
@@ -10,6 +11,7 @@
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
+#include <utility>
 
 namespace troupe {
 namespace {
@@ -59,8 +61,8 @@ nlohmann::json wanted_value(const field_path& path, const field_values& declared
     return keeps_choice && now != "none" ? now : at->second;
   }
   if (was_declared) return path[0] == "profiles" ? nlohmann::json::array({"default"}) : nlohmann::json{};
-  // Only a document that names this key changes the protection.
-  if (path.back() == "security.protection.delete") return now;
+  // Only a document that names one of these keys changes it.
+  if (has_word("security.protection.delete security.suspended", path.back())) return now;
   if (path[0] == "devices" && declares_device(declared, path[1]) &&
       (last == nullptr || !declares_device(last->declared, path[1])))
     return {};
@@ -116,10 +118,12 @@ public:
   outcome<change_set> plan(bool prunes) && {
     applied_ = applied_records_of(session_.with.db.read(), out_.document);
     for (auto& entry : document_.entries) {
+      if (entry.of.type != "network_acl") add_late_rules();
       if (auto good = plan_entry(entry); !good) return failure_of(entry.of, good.error());
       out_.declared.push_back(entry);
       applied_.erase(entry.of.key());
     }
+    add_late_rules();
     out_.changes.insert(out_.changes.begin(), stops_.begin(), stops_.end());
     out_.changes.insert(out_.changes.end(), starts_.begin(), starts_.end());
     if (!document_.name.empty()) TRY(plan_unlisted(prunes));
@@ -187,6 +191,7 @@ private:
   outcome<void> plan_new(const document_entry& entry) {
     TRY(check_placeholders(entry.values, {}));
     auto changes = changes_of_entry(entry, nullptr, {});
+    if (entry.of.type == "network_acl" && entry.names_later_entry) return plan_empty_acl(entry, changes);
     if (entry.of.type == "profile" && entry.of.name() == "default") // it comes with its project
       return add_change(entry, {.action = "update", .of = entry.of, .changes = changes, .overwrites = true}, {});
     if (entry.of.type == "instance" && !entry.body.contains("source"))
@@ -198,10 +203,33 @@ private:
     return add_change(entry, {"create", placed, changes, entry.body}, {"POST", placed.collection().url(), entry.body});
   }
 
+  bool stays_suspended(const std::string& project) const {
+    for (const auto& one : out_.changes)
+      for (const auto& field : one.changes)
+        if (one.of.type == "project" && one.of.name() == project && field.path.back() == "security.suspended")
+          return field.after.is_string() && is_true(field.after.get<std::string>());
+    return !check_not_suspended(session_.with.db.read(), project);
+  }
+
+  // ACLs that name each other get their rules when all of them exist.
+  outcome<void> plan_empty_acl(const document_entry& entry, const field_changes& changes) {
+    planned_change create{"create", entry.of, {}, entry.body}, update{"update", entry.of, {}, entry.body};
+    for (const auto& one : changes) (has_word("ingress egress", one.path[0]) ? update : create).changes.push_back(one);
+    for (const char* direction : {"ingress", "egress"}) create.body.erase(direction);
+    late_rules_.push_back(std::move(update));
+    return add_change(entry, create, {"POST", entry.of.collection().url(), create.body});
+  }
+
+  void add_late_rules() { std::ranges::move(std::exchange(late_rules_, {}), std::back_inserter(out_.changes)); }
+
   outcome<void> plan_power(const document_entry& entry, const nlohmann::json& live, const applied_record* last) {
     auto now = power_state_of(live);
     const auto& wanted = entry.values.at({"state"});
     if (wanted == now) return {};
+    if (wanted != "stopped" && stays_suspended(entry.of.project)) {
+      out_.notes.push_back(entry.of.title() + " is not started, because its project is suspended");
+      return {};
+    }
     if (wanted == "stopped" && live.value("ephemeral", false))
       return fail(fault::invalid, "It is ephemeral, so a stop would delete it");
     bool is_drift = last != nullptr && value_at(last->declared, {"state"}) == wanted;
@@ -271,7 +299,7 @@ private:
   apply_document document_;
   const bool validates_;
   std::map<std::string, applied_record> applied_;
-  std::vector<planned_change> stops_, starts_;
+  std::vector<planned_change> stops_, starts_, late_rules_;
   std::set<std::string> changing_;
   change_set out_;
 };
