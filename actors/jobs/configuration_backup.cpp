@@ -3,10 +3,12 @@
 #include "actors/jobs/backups.hpp"
 #include "actors/jobs/job_selection.hpp"
 #include "actors/jobs/recovered_pools.hpp"
+#include "actors/jobs/restored_ports.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/members.hpp"
+#include "actors/records/usage_totals.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "actors/resources/hooks.hpp"
 #include "actors/resources/planner.hpp"
@@ -16,6 +18,7 @@
 #include "backends/host/replace_file.hpp"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
+#include "messages/network_acl.capnp.h"
 #include "messages/sink.capnp.h"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
@@ -104,6 +107,16 @@ std::string as_paused_job(const std::string& bytes) {
   return std::string{with_config(job, config).bytes()};
 }
 
+constexpr const char* empty_acl_key = "user.troupe.recovering"; // a repeated restore still adds its rules
+
+std::string as_empty_acl(const std::string& bytes) {
+  auto acl = changed(message<schema::NetworkAcl>::from_bytes(bytes), [](auto it) {
+    it.initEgress(0);
+    it.initIngress(0);
+  });
+  return std::string{with_config(acl, {{empty_acl_key, "true"}}).bytes()};
+}
+
 class configuration_restorer {
 public:
   configuration_restorer(job_run& run, const cluster_backup& backup) : run_{run}, backup_{backup} {}
@@ -120,14 +133,20 @@ public:
     if (!is_clustered(records())) add_certificate(server);
     if (!is_clustered(records())) add_server_volumes();
     add_server_keys(server);
+    add_usage_totals();
     std::vector<std::string> created;
     auto succeeds = [&](missing_part& part) {
       if ((part.result = run_.is_dry ? part.validate() : part.create())) created.push_back(part.title);
       return part.result.has_value();
     };
     while (!run_.context.is_cancelled() && parts_.remove_if(succeeds) > 0) continue;
+    for (const auto& part : parts_)
+      if (part.create_empty && !run_.context.is_cancelled())
+        run_.note("Cannot create the " + part.title, part.create_empty());
+    while (!run_.context.is_cancelled() && parts_.remove_if(succeeds) > 0) continue;
     for (auto& part : parts_) run_.note("Cannot restore the " + part.title, part.result);
     if (adopts_) run_.note("The surviving pools", adopt_pool_contents(run_, adopted_));
+    if (is_recovering_ && !run_.is_dry) run_.note("Cannot restore the addresses on OVN networks", restore_ports());
     run_.context.metadata["adopted"] = dump_json(nlohmann::json(adopted_));
     run_.context.metadata["obstacles"] = dump_json(nlohmann::json(obstacles()));
     run_.context.metadata["created"] = dump_json(nlohmann::json(created));
@@ -143,6 +162,7 @@ private:
     std::function<outcome<void>()> create;
     std::function<outcome<void>()> validate = [] { return outcome<void>{}; };
     outcome<void> result = {};
+    std::function<outcome<void>()> create_empty = {}; // of an ACL, which may need what needs it
   };
 
   snapshot records() const { return run_.with.db.read(); }
@@ -202,8 +222,11 @@ private:
     return out;
   }
 
-  /// The server creates the project default, and each project's profile default. Whether that one is still untouched.
+  /// The server creates the project default, and each project's profile default. Whether that one is still untouched,
+  /// or is an ACL that waits for its rules.
   static bool is_untouched_default(const resource_id& id, std::string_view now) {
+    if (id.kind->type == "network_acl")
+      return config_in(message<schema::NetworkAcl>::from_bytes(now)).contains(empty_acl_key);
     if (id.names.back() != "default") return false;
     if (id.kind->type == "profile")
       return message<schema::ProfileSpec>::from_bytes(now).read(
@@ -224,7 +247,10 @@ private:
   }
 
   outcome<void> create_resource(const resource_id& id, const std::string& bytes) const {
-    bool exists = records().get(id.place().first, id.key()).has_value();
+    bool exists =
+        records().get(id.place().first, id.key()).has_value() || std::ranges::any_of(planned_, [&](const write& one) {
+          return record_key{one.where, one.key} == id.place();
+        });
     auto names = id.names;
     if (!exists) names.pop_back();
     auto stored = id.kind->type == "sink" ? with_secrets_in_config(bytes) : bytes;
@@ -236,9 +262,10 @@ private:
           head, *id.kind, exists ? change_verb::UPDATE : change_verb::CREATE, {.names = names, .body = spec}};
     });
     if (!run_.is_dry) return request(role::resources, change);
-    return run_.context.blocking([&] {
+    return run_.context.blocking([&]() -> outcome<void> {
       auto then = records();
       then.add(planned_);
+      if (!then.get(table::projects, head->project)) return fail(fault::not_found, "Project not found");
       return plan_resource(run_.with, then, change).map([](auto&&) {});
     });
   }
@@ -255,6 +282,10 @@ private:
         return assume({id.place().first, id.key(), was}, create_resource(id, was));
       };
       parts_.push_back({kind.noun() + ' ' + key, create, create});
+      if (kind.type == "network_acl" && !now)
+        parts_.back().create_empty = [this, id, empty = as_empty_acl(bytes)] {
+          return assume({id.place().first, id.key(), empty}, create_resource(id, empty));
+        };
     }
   }
 
@@ -262,6 +293,26 @@ private:
     if (records().get(record.where, record.key)) return;
     parts_.push_back({title, [this, record] {
                         return run_.context.commit_planned([&](const snapshot&) { return batch{{}, {record}}; });
+                      }});
+  }
+
+  // ACLs and forwards have the instances' dynamic addresses.
+  outcome<void> restore_ports() const {
+    for (const auto& stored : backup_.records_of(table::ovn)) {
+      auto plan = [&](const snapshot& now) { return plan_restored_port(now, stored.first, stored.second); };
+      if (!plan(records()).writes.empty()) TRY(run_.context.commit_planned(plan));
+    }
+    return {};
+  }
+
+  void add_usage_totals() {
+    batch missing;
+    for (const auto& [key, bytes] : backup_.records_of(table::counters))
+      if (key.starts_with(usage_totals_key) && !records().get(table::counters, key))
+        missing.writes.push_back({table::counters, key, bytes});
+    if (missing.writes.empty()) return;
+    parts_.push_back({"usage totals", [this, missing] {
+                        return run_.context.commit_planned([&](const snapshot&) { return missing; });
                       }});
   }
 
