@@ -1,9 +1,14 @@
 #include "gateway/apply/user_projects.hpp"
 
+#include "actors/config/server_keys.hpp"
+#include "actors/records/cluster_features.hpp"
+#include "actors/records/expander.hpp"
+#include "actors/records/project_homes.hpp"
 #include "gateway/apply/apply.hpp"
 #include "gateway/trust/door.hpp"
 #include "gateway/trust/trust.hpp"
 #include "messages/json_text.hpp"
+#include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
 #include <pwd.h>
@@ -37,7 +42,27 @@ outcome<std::string> pool_for_users(const snapshot& records) {
                                   "can run troupe init");
 }
 
-nlohmann::json document_for(const host_user& user, const std::string& pool) {
+// The template cannot lift the restriction or change the owner. A user keeps the own bridge.
+outcome<void> apply_template(const snapshot& records, config_map& project, config_map& profile, device_map& devices) {
+  auto name = server_text(records, "users.template");
+  if (name.empty()) return {};
+  if (!records.get(table::projects, name))
+    return fail(fault::wrong_state,
+                "The server's users.template names the project \"" + name + "\", which does not exist");
+  for (const auto& [key, value] : project_config(records, name))
+    if (key == "restricted.networks.access")
+      project[key] += ',' + value;
+    else if (key != project_owner_key &&
+             !has_word("restricted features.networks features.profiles security.suspended", key))
+      project[key] = value;
+  auto given = expand_at(records, name, {"default"}, {}, {});
+  for (const auto& [key, value] : given.config) profile[key] = value;
+  for (const auto& [key, device] : given.devices) devices[is_root(device) ? "root" : key] = device;
+  return {};
+}
+
+outcome<nlohmann::json> document_for(const snapshot& records, const host_user& user) {
+  auto pool = TRY(pool_for_users(records));
   auto name = project_of_user(user.uid), uid = std::to_string(user.uid), gid = std::to_string(user.gid);
   config_map project{{project_owner_key, user.name},
                      {"features.networks.zones", "true"},
@@ -54,10 +79,13 @@ nlohmann::json document_for(const host_user& user, const std::string& pool) {
   }
   device_map devices{{"root", {{"type", "disk"}, {"path", "/"}, {"pool", pool}}},
                      {"eth0", {{"type", "nic"}, {"name", "eth0"}, {"network", name}}}};
+  TRY(apply_template(records, project, profile, devices));
   nlohmann::json out{{"name", name}};
   out["projects"].push_back({{"name", name}, {"description", "Project of the user " + user.name}, {"config", project}});
-  out["networks"].push_back({{"name", name}, {"type", "bridge"}, {"description", "Network of the user " + user.name}});
   out["profiles"].push_back({{"name", "default"}, {"project", name}, {"config", profile}, {"devices", devices}});
+  if (records.get(table::networks, in_project("default", name))) return out; // with what an administrator has set
+  out["networks"].push_back({{"name", name}, {"type", "bridge"}, {"description", "Network of the user " + user.name}});
+  if (all_members_have_format(records, tenancy_format)) out["networks"][0]["config"]["security.isolated"] = "true";
   return out;
 }
 
@@ -81,9 +109,8 @@ void user_projects::create(uint32_t uid, then_type then) {
 // An existing project must not be adopted: it may be another user's.
 void user_projects::begin_apply(uint32_t uid) {
   if (with_.db.read().get(table::projects, project_of_user(uid))) return finish(uid, {});
-  auto document = find_host_user(uid).and_then([&](const host_user& user) {
-    return pool_for_users(with_.db.read()).map([&](const std::string& pool) { return document_for(user, pool); });
-  });
+  auto document =
+      find_host_user(uid).and_then([&](const host_user& user) { return document_for(with_.db.read(), user); });
   if (!document) return finish(uid, tl::unexpected{document.error()});
   auto post = message<schema::ApplyPost>::make([&](auto out) { out.setDocument(dump_json(*document)); });
   run_through(role::rest_door, with_, role::apply,

@@ -56,6 +56,34 @@ class MultiUser(DaemonTest):
                             (first, ["config", "set", "user.a=b"])):
             self.assertEqual(self.as_user(user, *words).returncode, 1, words)
 
+    def test_a_project_follows_the_template_and_its_disks_have_the_permissions_of_its_user(self):
+        user, name, data = pwd.getpwnam("mail"), self.daemon.name("own"), self.daemon.home / "data"
+        project = f"user-{user.pw_uid}"
+        (data / "closed/inner").mkdir(parents=True)
+        (data / "closed/inner/file").write_text("private")
+        (data / "closed").chmod(0o700)
+        must(self.daemon, "POST", "/1.0/projects", {"name": "template", "config": {
+            "restricted": "false", "features.images": "false", "trash.expiry": "0d", "restricted.devices.disk": "allow", "restricted.devices.disk.paths": str(data)}})
+        self.addCleanup(must, self.daemon, "DELETE", "/1.0/projects/template")
+        self.daemon.troupe("profile", "set", "default", "environment.SITE=north", "--project", "template")
+        self.daemon.troupe("config", "set", "users.template=template")
+        self.addCleanup(self.daemon.troupe, "config", "unset", "users.template")
+        self.assertIn("users.template", self.daemon.outcome("DELETE", "/1.0/projects/template")[1])
+        self.addCleanup(self.daemon.troupe, "project", "delete", project, "--tenant", "--yes")
+        self.must_as(user, "launch", "busybox", name)
+        self.assertIn("SITE=north", self.must_as(user, "exec", name, "--", "env"))
+        self.assertEqual(self.daemon.get(f"/1.0/projects/{project}")["config"]["restricted"], "true")
+        self.assertEqual(self.daemon.get(f"/1.0/networks/{project}")["config"]["security.isolated"], "true")
+        add_disk = ("config", "device", "add", name, "data", "disk", f"source={data}/closed/inner", "path=/data")
+        self.assertIn("Permission denied", self.as_user(user, *add_disk).stderr)
+        os.chown(data / "closed", user.pw_uid, 0)
+        self.must_as(user, *add_disk)
+        self.must_as(user, "restart", "-f", name)
+        self.assertEqual(self.must_as(user, "exec", name, "--", "cat", "/data/file"), "private")
+        self.daemon.troupe("project", "delete", project, "--tenant", "--yes")
+        self.assertEqual(self.daemon.request("GET", f"/1.0/networks/{project}")[0], 404)
+        self.assertEqual(self.must_as(user, "list", "-f", "csv"), "")
+
 
 class Tokens(HttpsTest):
     driver = "dir"
