@@ -80,6 +80,7 @@ constexpr argument device_get_arguments[] = {Name, arg::device, arg::key};
 constexpr argument project_delete_arguments[] = {
     arg::several(arg::project),
     {"-f,--force", kind::flag, "also delete what it holds; instances and volumes go to its trash, if it has one"},
+    {"--tenant", kind::flag, "as --force, with the clients, groups and user's bridge that only it has"},
     {"--yes", kind::flag, "with --force: do not ask"}};
 
 constexpr argument profile_of_instance_arguments[] = {arg::instance, arg::profile};
@@ -319,6 +320,12 @@ constexpr command table[] = {
 
     {"project list", "List projects", list_arguments, run_project_list},
     {"project info", "Show a project's limits and usage", table_arguments<arg::project>, run_project_info},
+    {"project shares", "Show a project's share of the server, and its use", table_arguments<arg::project>,
+     run_project_shares},
+    {"project usage", "Show what a project has used in each month", table_arguments<arg::project>, run_project_usage},
+    {"project suspend", "Lock a project's clients out, and freeze its instances", one_arguments<arg::project>,
+     run_project_suspend},
+    {"project resume", "End the suspension of a project", one_arguments<arg::project>, run_project_resume},
     {"project delete", "Delete projects", project_delete_arguments, run_project_delete},
     {"project switch", "Set the current project", one_arguments<arg::project>, run_project_switch},
 };

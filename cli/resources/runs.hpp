@@ -25,6 +25,10 @@ outcome<void> run_profile_assign(const invocation& call);
 outcome<void> run_project_list(const invocation& call);
 outcome<void> run_project_switch(const invocation& call);
 outcome<void> run_project_info(const invocation& call);
+outcome<void> run_project_shares(const invocation& call);
+outcome<void> run_project_usage(const invocation& call);
+outcome<void> run_project_suspend(const invocation& call);
+outcome<void> run_project_resume(const invocation& call);
 outcome<void> run_project_delete(const invocation& call);
 
 outcome<void> run_network_list(const invocation& call);
