@@ -213,6 +213,35 @@ scene("of a long list only the rows near the screen are made", async () => {
   await row(page, names[0]).waitFor({ state: "detached" });
 });
 
+/** Replaces the metadata of the responses to matching requests. */
+const answerWith = (page, pattern, metadata) =>
+  page.route(pattern, (route) => route.fulfill({ json: { type: "sync", metadata } }));
+
+function isCutOff(element) {
+  return [element, element.parentElement].some((one) => one.scrollWidth > one.clientWidth);
+}
+
+scene("long warnings are shown in full, also in a long list", async () => {
+  const message = `${"The pool is not available. ".repeat(8)}/${"directory".repeat(20)}`;
+  const warning = { type: "Pool unavailable", last_message: message, severity: "high", status: "new", count: 1 };
+  const attention = [{ severity: "high", message, url: "/1.0/storage-pools/default" }];
+  const page = await visit();
+  await answerWith(
+    page,
+    /1\.0\/warnings/,
+    Array.from({ length: 120 }, (_, at) => ({ ...warning, uuid: `${at}` })),
+  );
+  await answerWith(page, /1\.0\/overview/, { ...(await get("/1.0/overview")), attention });
+  for (const [address, within] of [
+    ["overview", ".lines"],
+    ["warnings", "tbody"],
+  ]) {
+    await goTo(page, address);
+    assert.equal(await page.locator(within).getByText(message).first().evaluate(isCutOff), false, address);
+    await showsAllColumns(page, address);
+  }
+});
+
 await curtain(undefined, async () => {
   await deleteInstances();
   for (const url of ["sinks", "projects", "profiles", "storage-pools/default/volumes/custom"])

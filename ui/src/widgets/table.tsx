@@ -30,6 +30,8 @@ interface Props<T> {
   /** Without `order`: where that begins. By the first column, if not given. */
   firstOrder?: string;
   empty: ComponentChildren;
+  /** Long text wraps. The rows then differ in height, so all of them are rendered. */
+  wraps?: boolean;
   /** Hears which rows are on the screen. */
   onShown?: (rows: T[]) => void;
 }
@@ -39,10 +41,10 @@ const wholeMax = 100; // rows; of more, only those near the screen are made
 const chunk = 10; // rows by which that stretch moves
 
 /** The rows that are on the screen, and some before and after them. */
-function useStretch(body: RefObject<HTMLElement>, count: number): [number, number] {
+function useStretch(body: RefObject<HTMLElement>, count: number, long: boolean): [number, number] {
   const first = useSignal(0);
   useLayoutEffect(() => {
-    if (count <= wholeMax) return; // measuring forces a layout of the page
+    if (!long) return; // measuring forces a layout of the page
     const look = () => {
       const passed = -(body.current?.getBoundingClientRect().top ?? 0) / rowHeight;
       first.value = Math.max(Math.floor(passed / chunk) - 1, 0) * chunk;
@@ -51,7 +53,7 @@ function useStretch(body: RefObject<HTMLElement>, count: number): [number, numbe
     addEventListener("scroll", look, { passive: true });
     return () => removeEventListener("scroll", look);
   }, [count]);
-  if (count <= wholeMax) return [0, count];
+  if (!long) return [0, count];
   const most = Math.ceil(screen.height / rowHeight) + 3 * chunk;
   const begin = Math.max(Math.min(first.value, count - most), 0);
   return [begin, Math.min(begin + most, count)];
@@ -134,17 +136,18 @@ function Spacer({ rows }: { rows: number }) {
 }
 
 export function Table<T>(props: Props<T>) {
-  const { label, columns, keyOf, selected, actions, onShown } = props;
+  const { label, columns, keyOf, selected, actions, wraps, onShown } = props;
   const own = useSignal(props.firstOrder ?? columns[0]?.title ?? "");
   const order = props.order ?? own;
   const rows = useMemo(() => sorted(props.rows, columns, order.value), [props.rows, order.value]);
   const body = useRef<HTMLTableSectionElement>(null);
-  const [begin, end] = useStretch(body, rows.length);
+  const long = rows.length > wholeMax && !wraps;
+  const [begin, end] = useStretch(body, rows.length, long);
   const shown = rows.slice(begin, end);
   useEffect(() => onShown?.(shown), [rows, begin, end]);
   if (rows.length === 0) return <>{props.empty}</>;
   return (
-    <div class={rows.length > wholeMax ? "table long" : "table"}>
+    <div class={long ? "table long" : wraps ? "table wraps" : "table"}>
       <table aria-label={label} aria-rowcount={rows.length + 1}>
         <thead>
           <tr aria-rowindex={1}>

@@ -46,10 +46,10 @@ const columns: Column<Warning>[] = [
     title: "Warning",
     value: (one) => one.type,
     cell: (one) => (
-      <span title={one.last_message}>
+      <>
         {one.type}
         <small>{one.last_message}</small>
-      </span>
+      </>
     ),
     look: "wide",
   },
@@ -87,6 +87,7 @@ export function WarningsPage() {
         {(rows) => (
           <Table
             label="Warnings"
+            wraps
             rows={rows}
             columns={columns}
             keyOf={({ uuid }) => uuid}

@@ -43,7 +43,7 @@ function Attention({ attention, more_issues }: ServerOverview) {
         {attention.slice(0, attention.length - hidden).map(({ severity, message, url }) => (
           <li key={`${url} ${message}`}>
             <Badge text={severity} />
-            <span title={message}>{message}</span>
+            <span class="message">{message}</span>
             {url && <ThingLink url={url} />}
           </li>
         ))}
