@@ -242,6 +242,28 @@ scene("long warnings are shown in full, also in a long list", async () => {
   }
 });
 
+scene("the navigation is grouped, and fits a laptop with and without the browser's toolbars", async () => {
+  const page = await visit();
+  const navigation = page.getByRole("navigation", { name: "Sections" });
+  const group = navigation.locator("div", { has: page.getByText("Network", { exact: true }) });
+  assert.deepEqual(await group.getByRole("link").allInnerTexts(), [
+    "Networks",
+    "ACLs",
+    "Address sets",
+    "DNS zones",
+    "Network topology",
+  ]);
+  for (const height of [768, 620]) {
+    await page.setViewportSize({ width: 1366, height });
+    const hidden = await navigation.evaluate((one) => [
+      one.scrollHeight - one.clientHeight,
+      one.scrollWidth - one.clientWidth,
+    ]);
+    assert.deepEqual(hidden, [0, 0], `at a height of ${height}`);
+    await isAccessible(page, "the navigation", ["target-size"]);
+  }
+});
+
 await curtain(undefined, async () => {
   await deleteInstances();
   for (const url of ["sinks", "projects", "profiles", "storage-pools/default/volumes/custom"])

@@ -17,7 +17,7 @@ import { saved } from "../widgets/saved";
 import { Toasts } from "../widgets/toasts";
 import { logOut } from "./login";
 import { openSearch, useShortcuts } from "./search";
-import { pageAt, sectionOf, shownSections } from "./sections";
+import { groups, pageAt, sectionOf, shownSections } from "./sections";
 import { Tray } from "./tray";
 
 const theme = saved<string>("theme", "system");
@@ -45,10 +45,12 @@ function Navigation({ open }: { open: boolean }) {
   const chosen = bound(scope.value, (name) => go(href([currentSection()], name)));
   return (
     <nav id="sections" class={open ? "sections open" : "sections"} aria-label="Sections">
-      {(["", "Project", "Activity", "Server"] as const).map((group) => (
+      {groups.map((group) => (
         <div key={group}>
-          {group && <span class="group">{group}</span>}
-          {group === "Project" && <Select aria-label="Project" of={chosen} options={[...names, ...all]} />}
+          <span class="group">
+            {group}
+            {group === "Project" && <Select aria-label="Project" of={chosen} options={[...names, ...all]} />}
+          </span>
           {shownSections()
             .filter((section) => section.group === group)
             .map(({ at, title, icon: Icon }) => (

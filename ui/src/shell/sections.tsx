@@ -6,11 +6,13 @@ import {
   Cloud,
   Database,
   FolderKanban,
+  Globe,
   HardDrive,
   History,
   KeyRound,
   Layers,
   LayoutDashboard,
+  ListTree,
   type LucideIcon,
   Network,
   Package,
@@ -18,6 +20,7 @@ import {
   Server,
   Settings,
   Shapes,
+  Shield,
   Trash2,
   TriangleAlert,
   Waypoints,
@@ -49,6 +52,9 @@ import { TopologyPage } from "../pages/topology/page";
 import { plural } from "../text/names";
 import { project } from "../widgets/router";
 
+/** In the order of the navigation. */
+export const groups = ["Project", "Network", "Storage", "Activity", "Server"] as const;
+
 export interface Section {
   /** The first part of its addresses. */
   at: string;
@@ -56,7 +62,7 @@ export interface Section {
   icon: LucideIcon;
   /** After "g", this key goes there. */
   key?: string;
-  group: "" | "Project" | "Activity" | "Server";
+  group: (typeof groups)[number];
   /** Whether the caller has anything to see there; if not given, everybody has. */
   shown?: () => boolean;
 }
@@ -64,15 +70,19 @@ export interface Section {
 const isAdministrator = () => session.value?.rights === "all";
 
 const sections: Section[] = [
-  { at: "overview", title: "Overview", icon: LayoutDashboard, key: "h", group: "" },
+  { at: "overview", title: "Overview", icon: LayoutDashboard, key: "h", group: "Project" },
   { at: "instances", title: "Instances", icon: Boxes, key: "i", group: "Project" },
   { at: "images", title: "Images", icon: Package, key: "g", group: "Project" },
   { at: "profiles", title: "Profiles", icon: Layers, key: "p", group: "Project" },
-  { at: "networks", title: "Networks", icon: Network, key: "n", group: "Project" },
-  { at: "topology", title: "Network topology", icon: Waypoints, key: "y", group: "Project" },
-  { at: "volumes", title: "Volumes", icon: HardDrive, key: "v", group: "Project" },
-  { at: "backups", title: "Backups", icon: Archive, key: "b", group: "Project" },
-  { at: "trash", title: "Trash", icon: Trash2, group: "Project" },
+  { at: "networks", title: "Networks", icon: Network, key: "n", group: "Network" },
+  { at: "network-acls", title: "ACLs", icon: Shield, group: "Network" },
+  { at: "network-address-sets", title: "Address sets", icon: ListTree, group: "Network" },
+  { at: "network-zones", title: "DNS zones", icon: Globe, group: "Network" },
+  { at: "topology", title: "Network topology", icon: Waypoints, key: "y", group: "Network" },
+  { at: "pools", title: "Storage pools", icon: Database, key: "d", group: "Storage" },
+  { at: "volumes", title: "Volumes", icon: HardDrive, key: "v", group: "Storage" },
+  { at: "backups", title: "Backups", icon: Archive, key: "b", group: "Storage" },
+  { at: "trash", title: "Trash", icon: Trash2, group: "Storage" },
   {
     at: "timeline",
     title: "Timeline",
@@ -99,7 +109,6 @@ const sections: Section[] = [
     shown: () => mayOnServer("can_view_warnings"),
   },
   { at: "projects", title: "Projects", icon: FolderKanban, key: "j", group: "Server" },
-  { at: "pools", title: "Storage pools", icon: Database, key: "d", group: "Server" },
   {
     at: "cluster",
     title: "Cluster",
