@@ -38,6 +38,9 @@ class Pages(DaemonTest):
     def test_networks(self):
         play("networks.mjs", self.daemon)
 
+    def test_forms_show_the_values_that_are_used(self):
+        play("defaults.mjs", self.daemon)
+
     def test_every_page(self):
         play("pages.mjs", self.daemon)
 

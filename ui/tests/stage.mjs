@@ -136,6 +136,10 @@ export const row = (page, text) => page.locator("tbody tr", { hasText: text });
 export const dialog = (page) => page.getByRole("dialog");
 export const shows = (within, text) => within.getByText(text).first().waitFor();
 
+/** The text that an input shows: its chosen option, its value, or else its placeholder. */
+export const shownIn = (within, name) =>
+  field(within, name).evaluate((one) => one.selectedOptions?.[0].text ?? (one.value || one.placeholder));
+
 /** Applies what the dialog has planned, and waits until that is done. */
 export async function apply(page, verb) {
   await button(dialog(page), verb).click();

@@ -18,6 +18,8 @@ interface Props {
   inherited?: Config;
   /** The profile that each of these comes from. */
   sources?: Config;
+  /** The values that the server gives to unset keys at creation, in place of their defaults. */
+  filled?: Config;
   /** Keys that are shown also while they are not set. */
   usual?: string[];
   suggestions?: Record<string, string[]>;
@@ -34,12 +36,14 @@ interface RowProps {
   help?: Key;
   of: Value<string>;
   inherited?: string;
+  filled?: string;
   source?: string;
   suggestions?: string[];
 }
 
-function Input({ name, help, of, inherited, suggestions, id }: RowProps & { id: string }) {
-  const otherwise = inherited ?? defaultOf(help);
+function Input({ name, help, of, inherited, filled, suggestions, id }: RowProps & { id: string }) {
+  // A plan repeats a key that is set, and does not show what the key would be otherwise.
+  const otherwise = filled && of.value ? undefined : (inherited ?? filled ?? defaultOf(help));
   const wired = { id, "aria-describedby": `${id}-help` };
   const choices = choicesOf(help);
   if (choices)
@@ -105,7 +109,7 @@ function KeyRow(props: RowProps) {
 }
 
 /** Keys with their help. Those that are set are shown; a search, or the switch, shows the others. */
-export function ConfigEditor({ of, keys, inherited = {}, sources, usual = [], suggestions }: Props) {
+export function ConfigEditor({ of, keys, inherited = {}, sources, filled, usual = [], suggestions }: Props) {
   const [search, all] = [useSignal(""), useSignal(false)];
   const touched = useSignal<string[]>([]); // a row stays while its text is deleted
   const list = useRef<HTMLDivElement>(null);
@@ -165,6 +169,7 @@ export function ConfigEditor({ of, keys, inherited = {}, sources, usual = [], su
               help={helpFor(keys, name)}
               of={textOf(name)}
               inherited={inherited[name]}
+              filled={filled?.[name]}
               suggestions={suggestions?.[name]}
             />
           </Fragment>

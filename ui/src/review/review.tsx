@@ -8,6 +8,7 @@ import { closeDialog, Dialog, openDialog } from "../widgets/dialog";
 import { Segments, TextField } from "../widgets/fields";
 import { saved } from "../widgets/saved";
 import { tell } from "../widgets/toasts";
+import { PlannedConfig, plannedConfigOf } from "./planned_config";
 import { ChangePlan, type Plans, refusalsOf, usePlans } from "./plans";
 import { JobLines, RunView, titleOf } from "./runs";
 
@@ -146,7 +147,9 @@ export function Review(props: Proposal) {
     <form class={children ? "review with-fields" : "review"} onSubmit={submit}>
       {children && (
         <fieldset class="fields" disabled={begun !== undefined}>
-          {children}
+          <PlannedConfig.Provider value={plannedConfigOf(fresh ? plans : begun?.plans)}>
+            {children}
+          </PlannedConfig.Provider>
         </fieldset>
       )}
       <div class="forecast">

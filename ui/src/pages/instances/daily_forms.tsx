@@ -11,6 +11,7 @@ import type { Action } from "../../widgets/actions";
 import { openDialog } from "../../widgets/dialog";
 import { firstUnlessChosen, Segments, SelectField, TextField } from "../../widgets/fields";
 import { SizeField } from "../../widgets/size_field";
+import { VolumeSizeField } from "../storage/volume_size";
 import { EditDialog } from "./edit_dialog";
 import { addressesOf, isMachine, rootDisk, stateOf } from "./facts";
 
@@ -99,7 +100,7 @@ const AddDiskForm: Form = ({ of }) => {
       />
       {way.value === "new" ? (
         <div class="row">
-          <SizeField label="Size" of={size} placeholder={content === "block" ? "10GiB" : "no limit"} />
+          <VolumeSizeField of={size} pool={pool.value} content={content} />
           <SelectField label="Pool" of={pool} options={pools} />
         </div>
       ) : (

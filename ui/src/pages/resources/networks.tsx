@@ -1,49 +1,31 @@
 import { useEffect } from "preact/hooks";
 import type { Config, Lease, Network, NetworkState } from "../../api/types";
 import { inProject, path, withQuery } from "../../api/urls";
-import { ConfigEditor } from "../../editors/config";
-import { keysOf, typesOf } from "../../editors/keys";
+import { typesOf } from "../../editors/keys";
 import { useFigures } from "../../live/figures";
 import { useInstances } from "../../live/instances";
 import { locate } from "../../live/kinds";
-import { useNetworks } from "../../live/lists";
-import { canBeUplink, useUplinks } from "../../live/networks";
 import { useMeasured } from "../../live/overview";
 import { about, useLive } from "../../live/query";
-import { clustered, mayOnServer, networkHome, session } from "../../live/session";
+import { clustered, mayOnServer, networkHome } from "../../live/session";
 import { size } from "../../text/units";
 import { Badge, Card, Empty, Facts, Loaded } from "../../widgets/basics";
-import { SelectField, type Value } from "../../widgets/fields";
+import { SelectField, TextField, type Value } from "../../widgets/fields";
 import { project } from "../../widgets/router";
 import { type Column, Table } from "../../widgets/table";
 import { descriptionColumn, usedColumn } from "../columns";
 import { addressesOf, runs, stateOf } from "../instances/facts";
 import { NetworkDoctor } from "../network_doctor";
 import { ExplainPacket } from "./network_acls";
+import { NetworkConfig } from "./network_config";
 import { OvnRouter } from "./network_ovn";
 import { defineView } from "./view";
-
-const usual = ["ipv4.address", "ipv4.nat", "ipv6.address", "network", "parent", "vlan"];
 
 /** Only project default has networks on the host. */
 const isOvnOnly = () => networkHome(project.value) !== "default";
 
 function NetworkType({ of }: { of: Value<string> }) {
   return <SelectField label="Type" of={of} options={isOvnOnly() ? ["ovn"] : typesOf(locate("network").kind)} />;
-}
-
-/** The uplinks that a restricted project names, or else those that the user can see. */
-function useUplinkNames(networks: Network[]): string[] {
-  const visible = [...useUplinks(project.value), ...networks.filter(canBeUplink)].map(({ name }) => name);
-  const home = session.value?.projects.find(({ name }) => name === networkHome(project.value));
-  return home?.config["restricted.networks.uplinks"]?.split(",").map((name) => name.trim()) ?? visible;
-}
-
-function NetworkConfig({ of, type }: { of: Value<Config>; type?: string }) {
-  const networks = useNetworks(project.value).data ?? [];
-  const parent = networks.filter((one) => one.type !== "ovn").map(({ name }) => name);
-  const network = [...useUplinkNames(networks), "none"];
-  return <ConfigEditor of={of} keys={keysOf(`network-${type}`)} usual={usual} suggestions={{ parent, network }} />;
 }
 
 const leaseColumns: Column<Lease>[] = [
@@ -132,7 +114,11 @@ export const networkView = defineView<Network>({
     { ...usedColumn, minor: true },
   ],
   unmanaged: "Show unmanaged host interfaces",
-  fields: { type: (of) => <NetworkType of={of} />, config: (of, { type }) => <NetworkConfig of={of} type={type} /> },
+  fields: {
+    name: (of) => <TextField label="Name" of={of} placeholder="e.g. net1" />,
+    type: (of) => <NetworkType of={of} />,
+    config: (of, { type, managed }) => <NetworkConfig of={of} type={type} isNew={!managed} />,
+  },
   initial: () => ({ type: isOvnOnly() ? "ovn" : "bridge" }),
   tabs: (one, editor) => [
     one.type === "ovn" && ["Overview", () => <OvnRouter network={one} />],

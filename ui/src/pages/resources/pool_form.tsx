@@ -1,9 +1,11 @@
 import { useSignal } from "@preact/signals";
+import { useContext } from "preact/hooks";
 import type { Config, Disk, Pool, Resources } from "../../api/types";
 import { ConfigEditor } from "../../editors/config";
 import { keysOf } from "../../editors/keys";
 import { about, useLive } from "../../live/query";
 import { clustered, mayOnServer, session } from "../../live/session";
+import { PlannedConfig } from "../../review/planned_config";
 import { size, typedSize } from "../../text/units";
 import { bound, CheckField, type Option, SelectField, TextField, type Value } from "../../widgets/fields";
 import { SizeField } from "../../widgets/size_field";
@@ -153,6 +155,7 @@ export function PoolFields({ label, of, allKeys }: { label: string; of: Value<Ne
   const driver = of.value.driver ?? "";
   const inputs = useSignal(inputsFor(driver));
   const disks = useFreeDisks();
+  const planned = useContext(PlannedConfig);
   const write = (name: string, to: Inputs) => {
     inputs.value = to;
     of.value = { ...of.value, driver: name, config: configOf(name, to) };
@@ -177,12 +180,16 @@ export function PoolFields({ label, of, allKeys }: { label: string; of: Value<Ne
         <SizeField
           label="Size"
           of={input("size")}
-          placeholder={driver === "dir" ? "20GiB" : "A fifth of the free space, 5GiB to 30GiB"}
+          placeholder={driver === "dir" ? "e.g. 20GiB" : (planned?.size ?? "A fifth of the free space, 5GiB to 30GiB")}
           help="A loop file can grow later, but not shrink."
         />
       )}
-      {location === "device" && <TextField label="Device path" of={input("source", consent)} placeholder="/dev/sdb" />}
-      {location === "existing" && <TextField label={noun} of={input("source", consent)} placeholder={example} />}
+      {location === "device" && (
+        <TextField label="Device path" of={input("source", consent)} placeholder="e.g. /dev/sdb" />
+      )}
+      {location === "existing" && (
+        <TextField label={noun} of={input("source", consent)} placeholder={example && `e.g. ${example}`} />
+      )}
       {(location === "device" || isListedDisk(location)) && (
         <CheckField
           label={clustered.value ? "Wipe the disk on every member" : "Wipe the disk"}
@@ -196,7 +203,7 @@ export function PoolFields({ label, of, allKeys }: { label: string; of: Value<Ne
       {driver === "lvm" && (
         <CheckField label="Thin provisioning" of={input("thin")} help="Needed for instant snapshots and copies." />
       )}
-      {allKeys && <ConfigEditor key={driver} of={input("others")} keys={keys} />}
+      {allKeys && <ConfigEditor key={driver} of={input("others")} keys={keys} filled={planned} />}
     </>
   );
 }

@@ -12,9 +12,9 @@ import { ReviewDialog } from "../../review/review";
 import { byText, typedSize } from "../../text/units";
 import { FileField, firstUnlessChosen, Segments, SelectField, TextField } from "../../widgets/fields";
 import { project } from "../../widgets/router";
-import { SizeField } from "../../widgets/size_field";
 import { isMachine } from "../instances/facts";
 import { useIso } from "./iso";
+import { VolumeSizeField } from "./volume_size";
 
 const usePoolNames = () => (usePools(project.value).data ?? []).map(({ name }) => name);
 
@@ -52,7 +52,7 @@ export function CreateForm() {
           {kind.value === "backup" ? (
             <FileField label="Backup file" of={file} />
           ) : (
-            <SizeField label="Size" of={size} placeholder={kind.value === "block" ? "10GiB" : "no limit"} />
+            <VolumeSizeField of={size} pool={pool.value} content={kind.value} />
           )}
           <SelectField label="Pool" of={pool} options={pools} />
         </>
