@@ -1,7 +1,25 @@
 // ACLs, load balancers, zone records and the network doctor.
 import assert from "node:assert/strict";
-import { isAccessible } from "./looks.mjs";
-import { api, apply, button, curtain, dialog, field, get, goTo, link, row, scene, shows, visit } from "./stage.mjs";
+import { fitsItsWidth, isAccessible, showsAllColumns } from "./looks.mjs";
+import {
+  afterwards,
+  api,
+  apply,
+  button,
+  create,
+  curtain,
+  deleteInstances,
+  dialog,
+  field,
+  get,
+  goTo,
+  link,
+  row,
+  scene,
+  shownIn,
+  shows,
+  visit,
+} from "./stage.mjs";
 
 const network = (await get("/1.0/profiles/default")).devices.eth0.network;
 const networkUrl = `/1.0/networks/${network}`;
@@ -74,6 +92,53 @@ scene("a zone record gets an entry", async () => {
   const { entries } = await get("/1.0/network-zones/example.net/records/www");
   assert.deepEqual(entries, [{ type: "A", ttl: 60, value: "192.0.2.80" }]);
   await api("DELETE", "/1.0/network-zones/example.net");
+});
+
+async function createAcl(name, ingress = []) {
+  await api("POST", "/1.0/network-acls", { name, ingress });
+  afterwards(() => api("DELETE", `/1.0/network-acls/${name}`));
+}
+
+const ingressDefault = "security.acls.default.ingress.action";
+const setAcls = (names, action) =>
+  api("PATCH", networkUrl, { config: { "security.acls": names, [ingressDefault]: action } });
+const cellsOf = async (page, text) => {
+  await row(page, text).waitFor();
+  return (await row(page, text).locator("td").allTextContents()).slice(0, 5);
+};
+
+scene("ten rules fit a laptop's screen, and are edited and removed in their table", async () => {
+  const open = { action: "allow", protocol: "tcp", state: "enabled" };
+  const rules = Array.from({ length: 10 }, (_, at) => ({ ...open, destination_port: `${8000 + at}` }));
+  await createAcl("ten", rules);
+  const page = await visit("network-acls/ten", { viewport: { width: 1366, height: 768 } });
+  assert.deepEqual(await cellsOf(page, "8001"), ["2", "allow", "tcp", "any", "any, port 8001"]);
+  const { y, height } = await row(page, "Default").boundingBox();
+  assert.ok(y + height < 768);
+  await button(page, "Edit rule 2").click();
+  assert.equal(await shownIn(page, "Source"), "any");
+  const source = "10.0.0.0/8,192.0.2.0/24,198.51.100.0/24,203.0.113.0/24,2001:db8::/32";
+  await field(page, "Source").fill(source);
+  await showsAllColumns(page, "the rules");
+  await button(page, "Remove rule 1").click();
+  await save(page);
+  assert.deepEqual((await get("/1.0/network-acls/ten")).ingress, [{ ...rules[1], source }, ...rules.slice(2)]);
+  await page.setViewportSize({ width: 320, height: 640 });
+  await fitsItsWidth(page, "the rules");
+});
+
+scene("an ACL shows the default actions of its networks and NICs", async () => {
+  await createAcl("used");
+  const page = await visit("network-acls/used");
+  assert.deepEqual(await cellsOf(page, "Default"), ["Default", "reject", "any", "any", "any"]);
+  afterwards(() => setAcls("", ""));
+  await setAcls("used", "drop");
+  await shows(row(page, `On network ${network}`), "drop");
+  afterwards(deleteInstances);
+  const name = await create("open", { devices: { eth0: { type: "nic", network, [ingressDefault]: "allow" } } });
+  await shows(row(page, `On eth0 of ${name}`), "allow");
+  await link(page, "Egress").click();
+  await shows(row(page, `On network ${network}`), "reject");
 });
 
 await curtain();

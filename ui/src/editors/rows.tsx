@@ -12,6 +12,7 @@ export interface RowField {
   name: string;
   label?: string;
   placeholder?: string;
+  help?: string;
   options?: Option[];
   many?: Option[];
   integer?: boolean;
@@ -20,7 +21,7 @@ export interface RowField {
 }
 
 function Input({ field, of }: { field: RowField; of: Value<Row> }) {
-  const { name, label = fieldLabel(name), placeholder, options, many, integer } = field;
+  const { name, label = fieldLabel(name), placeholder, help, options, many, integer } = field;
   const member = <T,>(empty: T) =>
     bound((of.value[name] ?? empty) as T, (to) => {
       of.value = { ...of.value, [name]: to };
@@ -28,10 +29,21 @@ function Input({ field, of }: { field: RowField; of: Value<Row> }) {
   if (options) return <SelectField label={label} of={member("")} options={options} />;
   if (many) return <ManyField label={label} of={member<string[]>([])} options={many} />;
   if (integer) return <ParsedField label={label} type="integer" of={member<unknown>(0)} />;
-  return <TextField label={label} of={member("")} placeholder={placeholder} />;
+  return <TextField label={label} of={member("")} placeholder={placeholder} help={help} />;
 }
 
-/** Edits a list of objects, such as the rules of an ACL. `initial` is a new row. */
+export function RowInputs({ fields, of }: { fields: RowField[]; of: Value<Row> }) {
+  const shown = fields.filter(({ name, applies }) => of.value[name] || (applies?.(of.value) ?? true));
+  return (
+    <div class="row">
+      {shown.map((field) => (
+        <Input key={field.name} field={field} of={of} />
+      ))}
+    </div>
+  );
+}
+
+/** Edits a list of objects, such as the ports of a forward. `initial` is a new row. */
 export function RowsEditor(props: { noun: string; of: Value<Row[] | null>; fields: RowField[]; initial: Row }) {
   const { noun, of, fields, initial } = props;
   const rows = of.value ?? [];
@@ -44,13 +56,7 @@ export function RowsEditor(props: { noun: string; of: Value<Row[] | null>; field
       title={`${fieldLabel(noun)} ${at + 1}`}
       tools={<Actions of={[{ label: "Remove", danger: true, run: () => splice(at) }]} />}
     >
-      <div class="row">
-        {fields
-          .filter(({ name, applies }) => row[name] || (applies?.(row) ?? true))
-          .map((field) => (
-            <Input key={field.name} field={field} of={bound(row, (to) => splice(at, to))} />
-          ))}
-      </div>
+      <RowInputs fields={fields} of={bound(row, (to) => splice(at, to))} />
     </Card>
   );
   return (

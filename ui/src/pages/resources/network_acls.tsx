@@ -2,35 +2,15 @@ import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { type ApiError, asApiError, request } from "../../api/http";
 import { inProject, path, withQuery } from "../../api/urls";
-import { type Row, type RowField, RowsEditor } from "../../editors/rows";
+import type { Row } from "../../editors/rows";
 import { about, useLive } from "../../live/query";
 import { Actions } from "../../widgets/actions";
 import { Badge, Card, Empty, Facts, Loaded, When } from "../../widgets/basics";
-import { SelectField, TextField, type Value } from "../../widgets/fields";
+import { SelectField, TextField } from "../../widgets/fields";
 import { project } from "../../widgets/router";
 import { type Column, Table } from "../../widgets/table";
+import { RuleTable } from "./acl_rules";
 import { defineView } from "./view";
-
-const hasPorts = ({ protocol }: Row) => protocol === "tcp" || protocol === "udp";
-const isIcmp = ({ protocol }: Row) => protocol === "icmp4" || protocol === "icmp6";
-const subjects = "any; 10.0.0.0/8, $set, @internal";
-
-const ruleFields: RowField[] = [
-  { name: "action", options: ["allow", "reject", "drop"] },
-  { name: "protocol", options: [["", "any"], "tcp", "udp", "icmp4", "icmp6"] },
-  { name: "source", placeholder: subjects },
-  { name: "source_port", placeholder: "any", applies: hasPorts },
-  { name: "destination", placeholder: subjects },
-  { name: "destination_port", placeholder: "any; 80,8000-8010", applies: hasPorts },
-  { name: "icmp_type", label: "ICMP type", placeholder: "any", applies: isIcmp },
-  { name: "icmp_code", label: "ICMP code", placeholder: "any", applies: isIcmp },
-  { name: "state", options: ["enabled", "logged", "disabled"] },
-  { name: "description" },
-];
-
-const rules = (direction: string) => (of: Value<Row[] | null>) => (
-  <RowsEditor noun={`${direction} rule`} of={of} fields={ruleFields} initial={{ action: "allow", state: "enabled" }} />
-);
 
 type Hit = Partial<Record<"time" | "action" | "proto" | "src" | "src_port" | "dst" | "dst_port", string>> & {
   line: number;
@@ -86,7 +66,10 @@ function Log({ name }: { name: string }) {
 
 export const aclView = defineView<{ name: string; ingress: Row[] | null; egress: Row[] | null }>({
   hint: "An ACL filters the traffic of the networks and NICs that name it in security.acls.",
-  fields: { ingress: rules("ingress"), egress: rules("egress") },
+  fields: {
+    ingress: (of, { name = "" }) => <RuleTable acl={name} direction="ingress" of={of} />,
+    egress: (of, { name = "" }) => <RuleTable acl={name} direction="egress" of={of} />,
+  },
   createFields: ["description"],
   tabs: ({ name }, editor) => [
     ["Ingress", () => editor("ingress")],
