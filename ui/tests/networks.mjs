@@ -141,4 +141,24 @@ scene("an ACL shows the default actions of its networks and NICs", async () => {
   await shows(row(page, `On network ${network}`), "reject");
 });
 
+scene("ACLs are attached to a network and detached by check boxes", async () => {
+  await createAcl("first");
+  await createAcl("second");
+  afterwards(() => setAcls("", ""));
+  const page = await visit(`networks/${network}/configuration`);
+  assert.equal(await shownIn(page, "Default egress action"), "not set (allow)");
+  await field(page, "first").check();
+  await field(page, "second").check();
+  assert.equal(await shownIn(page, "Default egress action"), "not set (reject)");
+  await field(page, "Default ingress action").selectOption("drop");
+  assert.equal(await field(page, "security.acls").count(), 0);
+  await save(page);
+  const { config } = await get(networkUrl);
+  assert.deepEqual([config["security.acls"], config[ingressDefault]], ["first,second", "drop"]);
+  await page.getByRole("checkbox", { name: "first", checked: true }).click();
+  await field(page, "second").uncheck();
+  await save(page);
+  assert.equal((await get(networkUrl)).config["security.acls"], undefined);
+});
+
 await curtain();

@@ -22,6 +22,8 @@ interface Props {
   filled?: Config;
   /** Keys that are shown also while they are not set. */
   usual?: string[];
+  /** Keys that have their own inputs in the form. Only a search or the switch shows them. */
+  elsewhere?: string[];
   suggestions?: Record<string, string[]>;
 }
 
@@ -109,14 +111,15 @@ function KeyRow(props: RowProps) {
 }
 
 /** Keys with their help. Those that are set are shown; a search, or the switch, shows the others. */
-export function ConfigEditor({ of, keys, inherited = {}, sources, filled, usual = [], suggestions }: Props) {
+export function ConfigEditor({ of, keys, inherited = {}, sources, filled, usual = [], elsewhere, suggestions }: Props) {
   const [search, all] = [useSignal(""), useSignal(false)];
   const touched = useSignal<string[]>([]); // a row stays while its text is deleted
   const list = useRef<HTMLDivElement>(null);
   const sought = search.value.trim();
   const known = keys.filter((key) => !isOpen(key)).map(({ name }) => name);
   const inUse = [...Object.keys(of.value), ...Object.keys(inherited)];
-  const offered = all.value || sought ? [...inUse, ...known] : inUse.filter((name) => !serversOwn.test(name));
+  const isListed = (name: string) => !serversOwn.test(name) && !elsewhere?.includes(name);
+  const offered = all.value || sought ? [...inUse, ...known] : inUse.filter(isListed);
   const fits = (name: string) =>
     `${name} ${helpFor(keys, name)?.shortdesc ?? ""}`.toLowerCase().includes(sought.toLowerCase());
   const names = [...new Set([...offered, ...touched.value, ...usual.filter((name) => known.includes(name))])]

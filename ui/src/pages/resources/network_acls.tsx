@@ -65,7 +65,7 @@ function Log({ name }: { name: string }) {
 }
 
 export const aclView = defineView<{ name: string; ingress: Row[] | null; egress: Row[] | null }>({
-  hint: "An ACL filters the traffic of the networks and NICs that name it in security.acls.",
+  hint: "An ACL filters the traffic of networks and NICs. Attach it in a network's configuration.",
   fields: {
     ingress: (of, { name = "" }) => <RuleTable acl={name} direction="ingress" of={of} />,
     egress: (of, { name = "" }) => <RuleTable acl={name} direction="egress" of={of} />,
