@@ -10,6 +10,7 @@ import {
   curtain,
   deleteInstances,
   dialog,
+  eventually,
   field,
   get,
   goTo,
@@ -159,6 +160,28 @@ scene("ACLs are attached to a network and detached by check boxes", async () => 
   await field(page, "second").uncheck();
   await save(page);
   assert.equal((await get(networkUrl)).config["security.acls"], undefined);
+});
+
+scene("a target suggests the instances on the network, and a name is sent to the server", async () => {
+  afterwards(deleteInstances);
+  const name = await create("target");
+  await create("apart", { devices: { eth0: { type: "none" } } });
+  for (const [list, noun, entry] of [
+    ["forwards", "forward", "port"],
+    ["load-balancers", "load balancer", "backend"],
+  ]) {
+    const page = await visit(`networks/${network}/${list}`);
+    await button(page, `Create network ${noun}`).click();
+    await field(page, "Listen address").fill("192.0.2.3");
+    await button(page, `Add ${entry}`).click();
+    await shows(page, "NAME or PROJECT/NAME");
+    const target = field(page, "Target address");
+    const suggested = () => target.evaluate((one) => [...one.list.options].map(({ value }) => value));
+    await eventually(async () => assert.deepEqual(await suggested(), [name]));
+    const planned = page.waitForRequest((one) => one.postData()?.includes(`"target_address":"default/${name}"`));
+    await target.fill(`default/${name}`);
+    await planned;
+  }
 });
 
 await curtain();

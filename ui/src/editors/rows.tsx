@@ -13,6 +13,7 @@ export interface RowField {
   label?: string;
   placeholder?: string;
   help?: string;
+  suggestions?: string[];
   options?: Option[];
   many?: Option[];
   integer?: boolean;
@@ -21,7 +22,7 @@ export interface RowField {
 }
 
 function Input({ field, of }: { field: RowField; of: Value<Row> }) {
-  const { name, label = fieldLabel(name), placeholder, help, options, many, integer } = field;
+  const { name, label = fieldLabel(name), placeholder, help, suggestions, options, many, integer } = field;
   const member = <T,>(empty: T) =>
     bound((of.value[name] ?? empty) as T, (to) => {
       of.value = { ...of.value, [name]: to };
@@ -29,7 +30,7 @@ function Input({ field, of }: { field: RowField; of: Value<Row> }) {
   if (options) return <SelectField label={label} of={member("")} options={options} />;
   if (many) return <ManyField label={label} of={member<string[]>([])} options={many} />;
   if (integer) return <ParsedField label={label} type="integer" of={member<unknown>(0)} />;
-  return <TextField label={label} of={member("")} placeholder={placeholder} help={help} />;
+  return <TextField label={label} of={member("")} placeholder={placeholder} help={help} suggestions={suggestions} />;
 }
 
 export function RowInputs({ fields, of }: { fields: RowField[]; of: Value<Row> }) {

@@ -20,15 +20,16 @@ function rank(kind: ResourceKind, { name, type }: KindField): number {
 }
 
 /** `read`: the resource as the server has it, with the fields that cannot be changed. */
-function Fields(props: { kind: ResourceKind; fields: KindField[]; of: Value<Resource>; read?: Resource }) {
-  const { kind, fields, of, read } = props;
+function Fields(props: { at: Located; fields: KindField[]; of: Value<Resource>; read?: Resource }) {
+  const { at, fields, of, read } = props;
+  const { kind, names } = at;
   const whole = { ...read, ...of.value };
   const input = (field: KindField) => {
     const value = bound(of.value[field.name] ?? emptyValue(field), (to: unknown) => {
       of.value = { ...of.value, [field.name]: to };
     });
     const custom = viewOf(kind).fields?.[field.name];
-    return custom ? custom(value, whole) : <TypedField kind={kind} field={field} of={value} whole={whole} />;
+    return custom ? custom(value, whole, names) : <TypedField kind={kind} field={field} of={value} whole={whole} />;
   };
   const sorted = fields.toSorted((a, b) => rank(kind, a) - rank(kind, b));
   return sorted.map((field) => <Fragment key={field.name}>{input(field)}</Fragment>);
@@ -51,7 +52,7 @@ export function CreateForm({ at }: { at: Located }) {
       jobs={missing ?? [creationJob(at, { ...draft.value, [kind.name_field]: name }, members)]}
       onDone={(watched) => watched && go(href(addressOf({ kind, names: [...at.names, name] })))}
     >
-      <Fields kind={kind} fields={fields} of={draft} />
+      <Fields at={at} fields={fields} of={draft} />
       {createInputs?.(draft)}
     </ReviewDialog>
   );
@@ -66,7 +67,7 @@ export function EditForm(props: { at: Located; query: Query<Resource>; mayEdit: 
     Object.fromEntries(all.map((field) => [field.name, read[field.name] ?? emptyValue(field)]));
   return (
     <Editor thing={resourceThing(at)} query={query} mayEdit={mayEdit} writable={writable}>
-      {(draft) => <Fields kind={at.kind} fields={fields} of={draft} read={query.data} />}
+      {(draft) => <Fields at={at} fields={fields} of={draft} read={query.data} />}
     </Editor>
   );
 }

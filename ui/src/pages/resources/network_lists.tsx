@@ -1,7 +1,10 @@
 import { inProject, path } from "../../api/urls";
 import { type Row, type RowField, RowsEditor } from "../../editors/rows";
+import { useInstances } from "../../live/instances";
 import { about, useLive } from "../../live/query";
+import { networkHome } from "../../live/session";
 import { Badge, Empty, Loaded } from "../../widgets/basics";
+import type { Value } from "../../widgets/fields";
 import { project } from "../../widgets/router";
 import { type Column, Table } from "../../widgets/table";
 import { defineView } from "./view";
@@ -10,21 +13,43 @@ import { defineView } from "./view";
 
 const listenFields: RowField[] = [
   { name: "protocol", options: ["tcp", "udp"] },
-  { name: "listen_port", placeholder: "80,8000-8010" },
+  { name: "listen_port", placeholder: "e.g. 80,8000-8010" },
 ];
-const targetFields: RowField[] = [{ name: "target_address" }, { name: "target_port", placeholder: "the listen port" }];
 const description: RowField = { name: "description" };
+
+/** The project's instances on this network: PROJECT/NAME if the network belongs to another project. */
+function useTargetNames(network?: string): string[] {
+  const prefix = networkHome(project.value) === project.value ? "" : `${project.value}/`;
+  return (useInstances(project.value).data ?? [])
+    .filter((one) => Object.values(one.expanded_devices).some((nic) => (nic.network ?? nic.parent) === network))
+    .map(({ name }) => prefix + name);
+}
+
+/** Rows that have a target. `first`: the fields before it. */
+function TargetRows(props: {
+  noun: string;
+  of: Value<Row[] | null>;
+  network?: string;
+  first: RowField[];
+  initial: Row;
+}) {
+  const { network, first, ...editor } = props;
+  const target: RowField[] = [
+    {
+      name: "target_address",
+      help: "An IP address, or an instance as NAME or PROJECT/NAME",
+      suggestions: useTargetNames(network),
+    },
+    { name: "target_port", placeholder: "the listen port" },
+  ];
+  return <RowsEditor {...editor} fields={[...first, ...target, description]} />;
+}
 
 export const forwardView = defineView<{ ports: Row[] | null }>({
   hint: "A forward sends the traffic for an external address to instances.",
   fields: {
-    ports: (of) => (
-      <RowsEditor
-        noun="port"
-        of={of}
-        fields={[...listenFields, ...targetFields, description]}
-        initial={{ protocol: "tcp" }}
-      />
+    ports: (of, _, [network]) => (
+      <TargetRows noun="port" of={of} network={network} first={listenFields} initial={{ protocol: "tcp" }} />
     ),
   },
   inherited: true,
@@ -67,8 +92,8 @@ function BackendHealth({ names: [network = "", address = ""] }: { names: string[
 export const balancerView = defineView<{ backends: Row[] | null; ports: Row[] | null }>({
   hint: "A load balancer distributes the connections to an external address among healthy instances.",
   fields: {
-    backends: (of) => (
-      <RowsEditor noun="backend" of={of} fields={[{ name: "name" }, ...targetFields, description]} initial={{}} />
+    backends: (of, _, [network]) => (
+      <TargetRows noun="backend" of={of} network={network} first={[{ name: "name" }]} initial={{}} />
     ),
     ports: (of, { backends }) => {
       const targets = {

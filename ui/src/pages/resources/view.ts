@@ -15,8 +15,8 @@ export interface View<T = Resource> {
   hint?: string;
   /** The label of a switch that also lists the resources with `managed: false`. */
   unmanaged?: string;
-  /** Replaces the default input of these fields. */
-  fields?: { [K in keyof T]?: (of: Value<T[K]>, whole: Partial<T>) => ComponentChildren };
+  /** Replaces the default input of these fields. `names` starts with those of the parents. */
+  fields?: { [K in keyof T]?: (of: Value<T[K]>, whole: Partial<T>, names: string[]) => ComponentChildren };
   /** The fields that the create form has beside the name. The default is all of them. */
   createFields?: string[];
   /** Further inputs of the create form, for fields that depend on each other. */
