@@ -111,7 +111,7 @@ const story = [
   () => ui.deletion(resource("project", project)),
 ];
 
-const differsEachTime = /^(volatile\..*|.*_at|state|used_by|hwaddr)$/;
+const differsEachTime = /^(volatile\..*|.*_at|state|conditions|used_by|hwaddr)$/;
 const isMeasuredSize = (key, value) => key === "size" && typeof value === "number";
 
 async function everything() {
