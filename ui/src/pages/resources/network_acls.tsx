@@ -112,7 +112,7 @@ export function ExplainPacket({ network }: { network: string }) {
       "destination-port": port.value.trim(),
     });
   };
-  const decision = useLive<{ action: string; steps: Step[] }>(
+  const decision = useLive<{ action: string; steps: Step[]; note?: string }>(
     asked.value,
     about("network-updated", "network-acl-updated", "network-address-set"),
   );
@@ -129,8 +129,9 @@ export function ExplainPacket({ network }: { network: string }) {
       </div>
       {asked.value && (
         <Loaded from={decision}>
-          {({ action, steps }) => (
+          {({ action, steps, note }) => (
             <Card title="Decision" tools={<Badge text={action} />}>
+              {note && <p>{note}</p>}
               <Facts of={Object.fromEntries(steps.map(stepFact))} />
             </Card>
           )}
