@@ -44,10 +44,11 @@ class Namespace:
         with concurrent.futures.ThreadPoolExecutor(1) as thread:
             return thread.submit(create).result()
 
-    def ask(self, address, port, kind=socket.SOCK_STREAM, seconds=COMMAND_SECONDS):
+    def ask(self, address, port, kind=socket.SOCK_STREAM, seconds=COMMAND_SECONDS, source=""):
         """The reply of a Responder, or "rejected", or "dropped" after `seconds`."""
         with self.open_socket(socket.AF_INET6 if ":" in address else socket.AF_INET, kind) as client:
             client.settimeout(seconds)
+            client.bind((source, 0))
             try:
                 client.connect((address, port))
                 if kind == socket.SOCK_DGRAM:
@@ -142,6 +143,20 @@ def connect_outside(cluster):
         # As on a host without br_netfilter, so that only a bridge with ACLs uses it.
         member.host.run("sysctl", "--ignore", "net.bridge.bridge-nf-call-iptables=0", "net.bridge.bridge-nf-call-ip6tables=0")
     return Namespace(cluster.switch.holder.pid)
+
+
+def restricted_client(daemon, namespace, *projects):
+    """`lxc` with a certificate that is restricted to the projects."""
+    daemon.must("PATCH", "/1.0", {"config": {"core.https_address": daemon.https}})
+    env = daemon.env | {"LXD_CONF": str(daemon.home / f"client-{'-'.join(projects)}")}
+
+    def lxc(*args, **more):
+        return run(*namespace.enter, "lxc", *args, env=env, **more)
+
+    token = daemon.lxc_out("config", "trust", "add", "--name", projects[0], "--restricted", "--projects", ",".join(projects), "--quiet")
+    lxc("remote", "add", "cloud", token, "--project", projects[0])
+    lxc("remote", "switch", "cloud")
+    return lxc
 
 
 class NetworkTest(ClusterTest):

@@ -83,6 +83,15 @@ class AclTest(RulesTest):
             self.assertEqual(self.b.ask(self.daemon.address(db.name), 80), "rejected")
         self.assertNotIn("acl", self.host.run("nft", "list", "ruleset").stdout)
 
+    def test_the_doctor_reports_an_address_that_the_acls_of_a_nic_drop(self):
+        with Guest(self.daemon, "db", nic={"security.acls.default.egress.action": "allow"}) as db:
+            self.await_reply(db, self.a.address, 80, "a 80")
+            self.assertNotIn("drop all packets", self.network("doctor", db.name, check=False))
+            own = min({f"{self.subnet}.{last}" for last in range(2, 6)} - {db.address, self.a.address, self.b.address})
+            db.ip("address flush dev eth0 scope global", f"address add {own}/24 dev eth0")
+            self.assertEqual(db.ask(self.a.address, 80, seconds=SILENCE_SECONDS), "dropped")
+            self.assertIn(f"its ACLs drop all packets of {own}", self.network("doctor", db.name, check=False))
+
     def test_a_nic_has_its_own_default_actions(self):
         actions = {"ingress": "drop", "egress": "reject"}
         nic = {f"security.acls.default.{way}.{key}": value for way in actions for key, value in (("action", actions[way]), ("logged", "true"))}

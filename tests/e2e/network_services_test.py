@@ -3,6 +3,7 @@
 import os
 import shutil
 import signal
+import socket
 import unittest
 
 from network_e2e import OUTSIDE, Guest, NetworkTest
@@ -10,6 +11,11 @@ from network_peers import ASN, PEER_ASN, PEER_SETTINGS, SECRET, ZONE_PORT, bgp_p
 from troupe_e2e import eventually, require
 
 ZONE, REVERSE = "lxd.example.net", "10.in-addr.arpa"
+REFUSED = "BIRD refuses a BGP setting"
+
+
+def peer_settings(address):
+    return f"bgp.peers.up.address={address}", f"bgp.peers.up.asn={PEER_ASN}"
 
 
 class ServicesTest(NetworkTest):
@@ -62,6 +68,88 @@ class ServicesTest(NetworkTest):
         self.assertEqual(self.daemon.get("/1.0/network-zones"), [])
         self.rejects("zone", "create", "A.t.example.net.", saying="already exists")
 
+    def test_names_and_numbers_in_records(self):
+        self.set_server(dns_address=f"{self.daemon.ip}:{ZONE_PORT}")
+        self.create("zone", names=[ZONE], settings=PEER_SETTINGS[:2])
+        url, wanted = f"/1.0/network-zones/{ZONE}/records", set()
+        for number, (kind, value, served) in enumerate((
+                ("MX", "10 mail", f"10 mail.{ZONE}."), ("CNAME", "@", f"{ZONE}."), ("SRV", "0 5 65535 sip", f"0 5 65535 sip.{ZONE}."),
+                ("MX", "10 mail.example.org", "10 mail.example.org."), ("CNAME", "example.org.", "example.org."), ("MX", "0 .", "0 ."), ("TXT", "mail", '"mail"'),
+                ("TXT", '("a" "b")', '"a" "b"'), ("CAA", "0 issue example.org", '0 issue "example.org"'))):
+            self.daemon.must("POST", url, {"name": f"r{number}", "entries": [{"type": kind, "value": value, "ttl": 60}]})
+            wanted.add(f"r{number}.{ZONE}. 60 IN {kind} {served}")
+        eventually(lambda: wanted <= {" ".join(line.split()) for line in self.transfer().splitlines()}, f"the records {wanted}", 30)
+        for kind, value in (("MX", "65536 mail"), ("MX", "-1 mail"), ("MX", f"{2 ** 64} mail"), ("SRV", "0 5 70000 sip"), ("CAA", '256 issue "example.org"')):
+            with self.subTest(value):
+                self.assertIn("out of range", self.daemon.outcome("PUT", f"{url}/r0", {"entries": [{"type": kind, "value": value}]})[1])
+
+    def test_a_restricted_project_notifies_no_private_address(self):
+        def notifications_until(label):
+            seen = b""
+            while label not in seen:
+                seen += peer.recv(1000)
+            return seen
+
+        peer = self.enterContext(self.outside.open_socket(socket.AF_INET, socket.SOCK_DGRAM))
+        peer.settimeout(30)
+        peer.bind((OUTSIDE, 53))
+        self.set_server(dns_address=f"{self.daemon.ip}:{ZONE_PORT}")
+        self.daemon.lxc("project", "create", "tenant", "-c", "features.networks.zones=true", "-c", "restricted=true", "-c", f"restricted.networks.zones={ZONE}")
+        self.addCleanup(self.daemon.lxc, "project", "delete", "tenant")
+        self.create("zone", names=[ZONE, "--project=tenant"], settings=PEER_SETTINGS[:2])
+        self.rejects("zone", "set", ZONE, "peers.nsd.port=5353", "--project=tenant", saying="restricted.networks.zones.peers")
+        eventually(lambda: "SOA" in self.transfer(), "the tenant's zone", 30)
+        self.create("zone", names=["provider.example.net"], settings=PEER_SETTINGS[:2])
+        self.assertNotIn(b"lxd", notifications_until(b"provider"))
+        self.daemon.lxc("project", "set", "tenant", f"restricted.networks.zones.peers={OUTSIDE}/32")
+        self.daemon.must("POST", f"/1.0/network-zones/{ZONE}/records?project=tenant", {"name": "www", "entries": [{"type": "A", "value": "192.0.2.80"}]})
+        notifications_until(b"lxd")
+
+    def start_bgp(self, address=None):
+        self.set_server(bgp_address=f"{address or self.daemon.ip}:179", bgp_asn=ASN, bgp_routerid=self.daemon.ip)
+
+    def check_announcements(self):
+        """A working peer gets a new prefix."""
+        require(shutil.which("gobgpd"), "gobgpd")
+        routes = self.enterContext(bgp_peer(self.outside, self.daemon.ip))
+        self.create(names=["routed"], settings=["ipv4.address=203.0.113.1/25", "ipv6.address=none", *peer_settings(OUTSIDE)])
+        eventually(lambda: "203.0.113.0/25" in routes(), "the route", 60)
+
+    def test_a_link_local_peer_stops_no_announcement(self):
+        self.start_bgp()
+        self.configure(*peer_settings("fe80::9"))
+        self.check_announcements()
+        self.assertNotIn(REFUSED, self.warnings())
+
+    def test_a_link_local_peer_gets_routes(self):
+        require(shutil.which("gobgpd"), "gobgpd")
+        self.outside.ip(f"link add far type veth peer name near netns {self.daemon.host.holder.pid}", "link set far addrgenmode none",
+                        "link set far up", "address add fe80::9/64 dev far nodad")
+        self.addCleanup(self.outside.ip, "link delete far")
+        self.start_bgp("[::]")
+        self.create(names=["six"], settings=["ipv4.address=none", "ipv6.address=2001:db8:5::1/64", "bridge.external_interfaces=near", *peer_settings("fe80::9")])
+        own = eventually(lambda: [one["local"] for one in self.host.links()["six"]["addr_info"] if one["scope"] == "link"], "a link-local address")[0]
+        routes = self.enterContext(bgp_peer(self.outside, f"{own}%far", family="ipv6"))
+        eventually(lambda: "2001:db8:5::/64" in routes(), "the IPv6 route", 60)
+
+    def test_a_peer_that_bird_refuses_affects_no_other(self):
+        self.configure(*peer_settings("::"))
+        self.start_bgp()
+        self.check_announcements()
+        self.assertIn("peer ::", eventually(lambda: self.warnings().get(REFUSED), "the warning", 30))
+        self.network("unset", self.bridge, "bgp.peers.up.address")
+        eventually(lambda: REFUSED not in self.warnings(), "the end of the warning", 30)
+        self.rejects("set", self.bridge, *peer_settings("::"), saying="BIRD refuses")
+
+    def test_networks_must_agree_on_a_shared_peer(self):
+        self.start_bgp()
+        address, asn = peer_settings(OUTSIDE)
+        self.configure(address, asn)
+        self.create(names=["second"], settings=["ipv4.address=10.9.0.1/24", "ipv6.address=none"])
+        for settings in ([f"bgp.peers.up.asn={PEER_ASN + 1}"], [asn, "bgp.peers.up.password=secret"]):
+            self.rejects("set", "second", address, *settings, saying="another ASN or password")
+        self.network("set", "second", address, asn)
+
     def test_bgp(self):
         require(shutil.which("gobgpd"), "gobgpd")
         routes = self.enterContext(bgp_peer(self.outside, self.daemon.ip))
@@ -69,11 +157,11 @@ class ServicesTest(NetworkTest):
         def await_routes(*prefixes, via=self.daemon.ip):
             eventually(lambda: routes() == dict.fromkeys(prefixes, via), f"the routes {prefixes} via {via}", 60)
 
-        self.set_server(bgp_address=f"{self.daemon.ip}:179", bgp_asn=ASN, bgp_routerid=self.daemon.ip)
-        self.configure(f"bgp.peers.up.address={OUTSIDE}", f"bgp.peers.up.asn={PEER_ASN}")
+        self.start_bgp()
+        self.configure(*peer_settings(OUTSIDE))
         self.create("forward", names=[self.bridge, "198.51.100.1"], settings=[f"target_address={self.subnet}.9"])
         await_routes("198.51.100.1/32")
-        self.assertIn(f"The session with {OUTSIDE} is Established", self.network("doctor"))
+        self.assertIn(f"The session with {OUTSIDE} is Established", self.network("doctor", check=False))  # no instance has the target address
         self.create(names=["routed"], settings=["ipv4.address=203.0.113.1/25", "ipv6.address=none"])
         usual = ("198.51.100.1/32", "203.0.113.0/25")
         with Guest(self.daemon, "a", nic={"ipv4.routes.external": "203.0.113.128/28"}):
@@ -93,7 +181,7 @@ class ServicesTest(NetworkTest):
         self.outside.ip("address add 2001:db8::9/64 dev whole nodad")
         self.host.ip("address add 2001:db8::1/64 dev eth0 nodad")
         routes = self.enterContext(bgp_peer(self.outside, "2001:db8::1", "secret", "ipv6"))
-        self.set_server(bgp_address="[2001:db8::1]:179", bgp_asn=ASN, bgp_routerid=self.daemon.ip)
+        self.start_bgp("[2001:db8::1]")
         peer = ("bgp.peers.up.address=2001:db8::9", f"bgp.peers.up.asn={PEER_ASN}", "bgp.peers.up.password=secret")
         self.create(names=["six"], settings=["ipv4.address=none", "ipv6.address=2001:db8:5::1/64", *peer])
         eventually(lambda: routes() == {"2001:db8:5::/64": "2001:db8::1"}, "the IPv6 route", 60)

@@ -59,15 +59,11 @@ class OvnGuest(Namespace):
         self.tenant.must("PATCH", self.url, {"devices": {"eth0": {key: value for key, value in nic.items() if value}}})
 
 
-class Tenant:
-    """A restricted project with its own networks, and requests in it."""
+class Project:
+    """Requests in an existing project."""
 
-    def __init__(self, daemon, config):
-        self.daemon, self.name = daemon, f"t{next(numbers)}"
-        daemon.must("POST", "/1.0/projects", {"name": self.name, "config": {
-            "features.images": "false", "features.networks": "true", "features.networks.zones": "true", "features.profiles": "true", "restricted": "true",
-            "restricted.cluster.target": "allow", "restricted.networks.uplinks": "UPLINK", **config}})
-        self.must("PATCH", "/1.0/profiles/default", {"devices": {"root": {"type": "disk", "path": "/", "pool": "default"}}})
+    def __init__(self, daemon, name="default"):
+        self.daemon, self.name = daemon, name
 
     def url(self, path):
         return f"{path}{'&' if '?' in path else '?'}project={self.name}"
@@ -109,6 +105,17 @@ class Tenant:
             if one["status"] != "Stopped":
                 self.must("PUT", f"/1.0/instances/{one['name']}/state", {"action": "stop", "force": True})
             self.must("DELETE", f"/1.0/instances/{one['name']}")
+
+
+class Tenant(Project):
+    """A restricted project with its own networks."""
+
+    def __init__(self, daemon, config):
+        super().__init__(daemon, f"t{next(numbers)}")
+        daemon.must("POST", "/1.0/projects", {"name": self.name, "config": {
+            "features.images": "false", "features.networks": "true", "features.networks.zones": "true", "features.profiles": "true", "restricted": "true",
+            "restricted.cluster.target": "allow", "restricted.networks.uplinks": "UPLINK", **config}})
+        self.must("PATCH", "/1.0/profiles/default", {"devices": {"root": {"type": "disk", "path": "/", "pool": "default"}}})
 
     def close(self):
         self.delete_instances()

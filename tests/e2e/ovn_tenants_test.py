@@ -3,8 +3,9 @@
 import concurrent.futures
 import unittest
 
+from network_e2e import restricted_client
 from ovn_e2e import WAIT_SECONDS, OvnTest
-from troupe_e2e import eventually, run
+from troupe_e2e import eventually
 
 NETWORKS = "/1.0/networks"
 SHARED = {"restricted_networks_subnets": "UPLINK:198.51.100.0/25"}
@@ -19,17 +20,7 @@ class TenantsTest(OvnTest):
     formed = False
 
     def stock_client(self, *projects):
-        """`lxc` with a certificate that is restricted to the projects."""
-        self.daemon.must("PATCH", "/1.0", {"config": {"core.https_address": self.daemon.https}})
-        env = self.daemon.env | {"LXD_CONF": str(self.daemon.home / f"client-{'-'.join(projects)}")}
-
-        def lxc(*args, **more):
-            return run(*self.outside.enter, "lxc", *args, env=env, **more)
-
-        token = self.daemon.lxc_out("config", "trust", "add", "--name", projects[0], "--restricted", "--projects", ",".join(projects), "--quiet")
-        lxc("remote", "add", "cloud", token, "--project", projects[0])
-        lxc("remote", "switch", "cloud")
-        return lxc
+        return restricted_client(self.daemon, self.outside, *projects)
 
     def test_the_stock_clients_network_commands(self):
         tenant = self.tenant(restricted_networks_zones="example.net", **SHARED)
@@ -121,7 +112,7 @@ class TenantsTest(OvnTest):
         attempts = [(NETWORKS, ovn("x", **{"volatile.network.ipv4.address": outer}), "is in use"),
                     (NETWORKS, ovn("x", **{"volatile.network.ipv4.address": "203.0.113.7"}), "ipv4.ovn.ranges"),
                     (NETWORKS, ovn("x", ipv4__address="198.51.100.129/28"), "restricted.networks.subnets"),
-                    (NETWORKS, ovn("x", ipv4__address="192.0.2.1/24"), "ipv4.routes"),
+                    (NETWORKS, ovn("x", ipv4__address="192.0.2.1/24"), "restricted.networks.subnets"),
                     (NETWORKS, ovn("x", ipv4__address="203.0.113.9/24", ipv4__nat="true"), "subnet of uplink"),
                     (f"{NETWORKS}/net/forwards", {"listen_address": outer}, "ipv4.routes")]
         for address in taken:

@@ -1,0 +1,80 @@
+"""Tenants on bridges: imposed rules, the targets of forwards, and isolated bridges."""
+
+import unittest
+
+from network_e2e import OUTSIDE, SILENCE_SECONDS, Guest, NetworkTest, Responder, restricted_client
+from network_peers import resolve
+from network_promises import KINDS, send_all_icmp_errors
+from network_provider import ProviderRules
+from ovn_e2e import Project
+
+LISTEN = "198.51.100.1"
+
+
+class Bridge(ProviderRules, NetworkTest):
+    server = OUTSIDE
+    unfiltered = {"security.ipv4_filtering": "false", "security.mac_filtering": "false"}
+
+    def create_tenant(self):
+        self.daemon.must("POST", "/1.0/projects", {"name": "acme", "config": {
+            "features.images": "false", "restricted": "true", "restricted.cluster.target": "allow", "restricted.devices.nic": "allow"}})
+        self.addCleanup(self.daemon.must, "DELETE", "/1.0/projects/acme")
+        project = Project(self.daemon, "acme")
+        project.must("PATCH", "/1.0/profiles/default", {"devices": {"root": {"type": "disk", "path": "/", "pool": "default"}}})
+        self.addCleanup(project.delete_instances)
+        return project, self.bridge
+
+    def test_a_tenant_cannot_choose_the_address_of_a_target(self):
+        self.impose(filtering="true")
+        self.create("forward", names=[self.bridge, LISTEN], settings=[f"target_address={self.subnet}.9"])
+        lxc, name = restricted_client(self.daemon, self.outside, "acme"), self.daemon.name("web")
+        self.project.must("PATCH", "/1.0/profiles/default", {"devices": {"eth0": {"type": "nic", "name": "eth0", "network": self.bridge}}})
+        taken, free = (f"ipv4.address={self.subnet}.{last}" for last in (9, 10))
+        self.assertIn("target of a forward", lxc("init", "busybox", name, "--device", f"eth0,{taken}", check=False).stderr)
+        lxc("init", "busybox", name, "--device", f"eth0,{free}")
+        self.assertIn("target of a forward", lxc("config", "device", "set", name, "eth0", taken, check=False).stderr)
+        self.project.troupe("config", "device", "set", name, "eth0", taken)  # as the administrator
+        lxc("config", "set", name, "user.note=The NIC keeps its address")
+        lxc("start", name)
+
+    def test_the_broadcast_address_is_no_target(self):
+        self.rejects("forward", "create", self.bridge, LISTEN, f"target_address={self.subnet}.255", saying="broadcast")
+
+    def test_a_project_stays_while_a_target_names_it(self):
+        self.rejects("forward", "create", self.bridge, LISTEN, "target_address=missing/web", saying="names no project")
+        self.create("forward", names=[self.bridge, LISTEN], settings=[f"target_address=acme/{self.daemon.name('web')}"])
+        for method, body in (("DELETE", None), ("POST", {"name": "renamed"})):
+            self.assertIn(LISTEN, self.daemon.outcome(method, self.project_url, body)[1])
+        self.enterContext(Responder(self.project.launch("web", self.bridge, "m1"), "web", 80))
+        self.await_reply(self.host, LISTEN, 80, "web")
+        self.assertIn(LISTEN, self.daemon.outcome("DELETE", f"{self.project_url}?force=true")[1])
+        self.assertEqual(len(self.project.get("/1.0/instances")), 1)
+
+
+class Isolation(NetworkTest):
+    def test_an_isolated_bridge_rejects_routed_connections(self):
+        send_all_icmp_errors(self.host)
+        self.create(names=["other"], settings=["ipv4.address=10.9.0.1/24", "ipv4.nat=true", "ipv6.address=none"])
+        web, near, far = (self.enterContext(Guest(self.daemon, word, network)) for word, network in (("web", None), ("near", None), ("far", "other")))
+        self.create("forward", names=[self.bridge, LISTEN], settings=[f"target_address={web.address}"])
+        self.outside.ip(*(f"route add {address} via {self.daemon.ip}" for address in (web.address, LISTEN)))
+        for namespace in (web, far, self.outside):
+            self.enterContext(Responder(namespace, "allow", 80))
+        sources = {web: web.address, near: near.address, far: far.address, self.outside: OUTSIDE, self.host: f"{self.subnet}.1"}
+        for isolated, routed in (("true", "reject"), ("false", "allow")):
+            self.network("set", self.bridge, f"security.isolated={isolated}")
+            self.assertEqual(self.network("acl", "explain", "other", far.address, web.address, "tcp", "80").split()[0], routed)
+            for client in (near, self.host):
+                self.assertEqual(resolve(client, f"{web.name}.lxd", server=f"{self.subnet}.1"), [web.address])
+            for kind in KINDS.values():  # the DNS server does not answer what is no query
+                self.assertEqual(far.ask(f"{self.subnet}.1", 53, kind, 10 if routed == "reject" else SILENCE_SECONDS) == "rejected", routed == "reject")
+            for client, destination, action in ((far, web.address, routed), (self.outside, web.address, routed), (near, web.address, "allow"),
+                                                (self.host, web.address, "allow"), (far, LISTEN, "allow"), (self.outside, LISTEN, "allow"),
+                                                (web, OUTSIDE, "allow"), (web, far.address, "allow")):
+                with self.subTest(isolated=isolated, source=sources[client], destination=destination):
+                    self.assertRegex(client.ask(destination, 80, seconds=10), f"^{action}")
+                    self.assertEqual(self.network("acl", "explain", self.bridge, sources[client], destination, "tcp", "80").split()[0], action)
+
+
+if __name__ == "__main__":
+    unittest.main()
