@@ -3,6 +3,7 @@
 #include "backends/storage/volume_tree.hpp"
 #include "tests/backends/storage/pool_fixture.hpp"
 
+#include <sys/mount.h>
 #include <sys/resource.h>
 #include <sys/xattr.h>
 
@@ -109,6 +110,39 @@ TEST_CASE("a copy keeps extended attributes of every namespace and file type", "
     }
     CHECK(lgetxattr((to + name).c_str(), "trusted.troupe.maker", value, sizeof value) < 0);
   }
+}
+
+TEST_CASE("the threads of a copy complete each file, and their errors fail it", "[storage][tree]") {
+  scratch_folder scratch;
+  auto from = scratch.path() + "/from", to = scratch.path() + "/to", small = scratch.path() + "/small";
+  auto name_of = [](size_t i) { return "/" + std::to_string(i % 7) + "/" + std::to_string(i); };
+  auto content_of = [](size_t i) {
+    return std::string(i % 50 == 0 ? 600'000 + i : i * 13, static_cast<char>('a' + i % 26));
+  };
+  constexpr size_t files = 300;
+  for (size_t i = 0; i < files; ++i) {
+    auto path = from + name_of(i);
+    std::filesystem::create_directories(std::filesystem::path{path}.parent_path());
+    write_text(path, content_of(i));
+    REQUIRE(chown(path.c_str(), i, i + 1) == 0);
+    REQUIRE(chmod(path.c_str(), 04700 + i % 64) == 0);
+    if (i % 9 == 0) REQUIRE(link(path.c_str(), (path + ".link").c_str()) == 0);
+  }
+  must(copy_tree(from, to));
+  for (size_t i = 0; i < files; ++i) {
+    auto original = facts_of(from + name_of(i)), copy = facts_of(to + name_of(i));
+    auto summary = [](const struct stat& of) {
+      return std::tuple{of.st_mode, of.st_uid, of.st_gid, of.st_nlink, of.st_mtim.tv_nsec};
+    };
+    CHECK(summary(copy) == summary(original));
+    CHECK((read_text(to + name_of(i)) == content_of(i)));
+  }
+  std::filesystem::create_directory(small);
+  REQUIRE(mount("tmpfs", small.c_str(), "tmpfs", 0, "size=4m") == 0);
+  auto copied = copy_tree(from, small);
+  CHECK(umount(small.c_str()) == 0); // no file is still open
+  REQUIRE_FALSE(copied.has_value());
+  CHECK(copied.error().message.ends_with("No space left on device"));
 }
 
 TEST_CASE("a copy to another pool keeps nested subvolumes where that is btrfs", "[storage][tree]") {
