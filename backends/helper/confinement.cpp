@@ -154,6 +154,8 @@ outcome<void> drop_rights(uid_t user, gid_t group, std::initializer_list<int> ke
   return check(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0, "no new privileges");
 }
 
+outcome<void> drop_capabilities() { return set_capabilities({}, false); }
+
 outcome<void> die_with(pid_t parent) {
   TRY(check(prctl(PR_SET_PDEATHSIG, SIGKILL) == 0, "death signal"));
   if (getppid() != parent) return fail(fault::cancelled, "The daemon has exited");

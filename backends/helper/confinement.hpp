@@ -64,6 +64,9 @@ enum class file_identity : uint8_t { own, root }; // an exec makes it `own` agai
 outcome<void> drop_rights(uid_t user, gid_t group, std::initializer_list<int> kept,
                           after_exec then = after_exec::lose_capabilities, file_identity files = file_identity::own);
 
+/// Gives up the capabilities of the calling thread alone.
+outcome<void> drop_capabilities();
+
 /// Dies with `parent`, also if that is gone already. A change of identity undoes this.
 outcome<void> die_with(pid_t parent);
 

@@ -6,6 +6,7 @@
 // give its maps in the form of the kernel's uid_map.
 // Descriptors: 1 report, 2 errors of libraries, 3 the archive; from 4 on those of the parts, in order: the file, the
 // directory, or two directories, the upper one first.
+#include "backends/image/helper/codec_threads.hpp"
 #include "backends/image/helper/confine.hpp"
 #include "backends/image/helper/tree_reader.hpp"
 #include "messages/try.hpp"
@@ -32,7 +33,8 @@ struct part {
 struct order {
   pid_t parent = 0;
   uint64_t bytes_max = 0;
-  std::string compression, level;
+  std::string compression;
+  int level = 0;
   std::vector<part> parts;
   std::vector<visible_tree> trees; // of the parts that have one, in order
 };
@@ -42,7 +44,7 @@ outcome<order> parse_order(int count, char** words) {
   order out;
   if (count < 6 || !parse_into(words[1], out.parent) || !parse_into(words[2], out.bytes_max)) return refused();
   out.compression = words[3];
-  out.level = words[4];
+  if (!parse_into(words[4], out.level)) return refused();
   int next = first_part;
   part each;
   for (int i = 5; i < count; ++i) {
@@ -101,7 +103,7 @@ outcome<void> run(int count, char** words) {
   TRY(confinement::die_with(what.parent));
   std::signal(SIGPIPE, SIG_IGN);       // a client that has gone fails the write
   std::setlocale(LC_CTYPE, "C.UTF-8"); // names in archives
-  auto roots = TRY(confine(std::move(what.trees), tree_access::read, what.bytes_max));
+  auto roots = TRY(confine(std::move(what.trees), tree_access::read, what.bytes_max, &codecs()));
   auto root = roots.begin();
   for (auto& each : what.parts)
     if (each.kind != "file") each.fd = std::move(*root++);

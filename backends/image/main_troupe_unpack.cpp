@@ -7,6 +7,7 @@
 // (split) or the disks of a backup (disk_records.hpp), from 5 on the empty directories to fill: one, or one for each
 // tree of the backup; with streams, a file for each.
 #include "backends/image/helper/backup_judge.hpp"
+#include "backends/image/helper/codec_threads.hpp"
 #include "backends/image/helper/confine.hpp"
 #include "backends/image/helper/disk_sink.hpp"
 #include "backends/image/helper/sources.hpp"
@@ -183,7 +184,7 @@ outcome<void> run(int count, char** words) {
   std::vector<visible_tree> trees;
   for (size_t i = 0; i < what.targets(); ++i) trees.push_back({unique_fd{first_target + static_cast<int>(i)}});
   auto access = what.backup && what.to_disk ? tree_access::restore : tree_access::write;
-  auto roots = TRY(confine(std::move(trees), access, what.bytes_max));
+  auto roots = TRY(confine(std::move(trees), access, what.bytes_max, &codecs()));
   if (what.streams) return take_streams(what);
   return what.backup || what.index ? take_backup(what, std::move(roots)) : take_image(what, std::move(roots));
 }

@@ -1,6 +1,7 @@
 #include "backends/image/helper/confine.hpp"
 
 #include "backends/host/nfs.hpp"
+#include "backends/image/helper/codec_threads.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -17,6 +18,7 @@ using namespace confinement;
 
 constexpr uid_t nobody_else = 4294967040;              // far above any range that is ever mapped or handed out
 constexpr rlim_t files_max = 512, files_of_a_tree = 4; // one is open for each directory on the way down
+constexpr rlim_t threads_of_all_helpers = 8192;
 
 outcome<unique_fd> copy_tree(const unique_fd& directory, bool read_only) {
   return copy_mount(directory.get(), "", data_attributes | (read_only ? MOUNT_ATTR_RDONLY : 0));
@@ -75,16 +77,20 @@ outcome<void> drop_rights_for(tree_access how, file_identity files) {
 
 } // namespace
 
-outcome<std::vector<unique_fd>> confine(std::vector<visible_tree> trees, tree_access how, uint64_t bytes_max) {
+outcome<std::vector<unique_fd>> confine(std::vector<visible_tree> trees, tree_access how, uint64_t bytes_max,
+                                        codec_threads* threads) {
   umask(0);
   const pid_t parent = getppid();
   auto roots = TRY(enter_trees(std::move(trees), how));
-  TRY(limit({.file_size = bytes_max, .files = files_max + files_of_a_tree * roots.size()}));
+  TRY(limit({.file_size = bytes_max,
+             .files = files_max + files_of_a_tree * roots.size(),
+             .processes = threads ? threads_of_all_helpers : 0}));
   // Root's file system ID adds nothing to these capabilities: a reader's trees are read-only, and nothing else is
   // visible.
   bool on_nfs = std::ranges::any_of(roots, [](auto& root) { return is_on_nfs(root.get()); });
   TRY(drop_rights_for(how, on_nfs ? file_identity::root : file_identity::own));
   TRY(die_with(parent));
+  if (threads) TRY(threads->start());
   TRY(allow_file_calls_only(how));
   return roots;
 }

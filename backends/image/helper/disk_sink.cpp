@@ -2,6 +2,7 @@
 
 #include "backends/image/disk_records.hpp"
 #include "backends/storage/overlay_marks.hpp"
+#include "backends/storage/writeback.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -17,8 +18,6 @@
 
 namespace troupe::unpack {
 namespace {
-
-constexpr size_t early_write_out = 256 << 10; // bytes; smaller files wait for the final sync
 
 constexpr size_t hole_block = 4096;
 constexpr const char* default_acl = "system.posix_acl_default";
@@ -223,8 +222,7 @@ outcome<void> disk_sink::end_file(const attributes& attrs) {
   if (passes_on()) return {};
   if (file_end_ < file_size_ && ftruncate(file_.get(), static_cast<off_t>(file_size_)) != 0)
     return failed("extend", file_path_);
-  // The disk may start while we decompress; the final sync then finds little left to do.
-  if (file_end_ >= early_write_out) sync_file_range(file_.get(), 0, 0, SYNC_FILE_RANGE_WRITE);
+  if (file_end_ >= early_writeback_min) start_writeback(file_.get());
   if (auto ok = settle(file_.get(), file_path_, attrs); !ok) return ok;
   const timespec times[] = {attrs.modified, attrs.modified};
   if (futimens(file_.get(), times) != 0) return failed("set the times of", file_path_);

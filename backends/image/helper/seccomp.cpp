@@ -18,12 +18,16 @@ constexpr int allowed[] = {
     SYS_close,
     // the tree below the root
     SYS_openat, SYS_openat2, SYS_mkdirat, SYS_mknodat, SYS_symlinkat, SYS_linkat, SYS_unlinkat, SYS_fchown,
-    SYS_fchownat, SYS_fchmod, SYS_fchmodat, SYS_utimensat, SYS_fsetxattr, SYS_fstat, SYS_newfstatat, SYS_statx,
+    SYS_fchownat, SYS_fchmod, SYS_fchmodat, SYS_utimensat, SYS_fsetxattr, SYS_fstat, SYS_newfstatat, SYS_statx};
+
+constexpr int allowed_to_all_threads[] = {
     // memory and the end
     SYS_mmap, SYS_munmap, SYS_mremap, SYS_mprotect, SYS_brk, SYS_futex, SYS_exit, SYS_exit_group,
     // what libraries ask in passing
     SYS_clock_gettime, SYS_getrandom, SYS_gettid, SYS_getpid, SYS_tgkill, SYS_rt_sigprocmask, SYS_rt_sigaction,
     SYS_rt_sigreturn, SYS_restart_syscall, SYS_sched_yield, SYS_sysinfo};
+
+constexpr int allowed_to_codecs[] = {SYS_pread64, SYS_write, SYS_madvise, SYS_set_robust_list, SYS_rseq};
 
 constexpr int allowed_to_writers[] = {SYS_fchdir, SYS_lsetxattr};
 
@@ -142,6 +146,7 @@ constexpr int allowed_to_programs[] = {
 outcome<void> allow_file_calls_only(tree_access how) {
   confinement::call_filter calls;
   calls.allow(allowed);
+  calls.allow(allowed_to_all_threads);
   calls.allow_with(SYS_madvise, 2, {MADV_DONTNEED, MADV_HUGEPAGE}); // CAP_SYS_ADMIN could poison the host's pages
   how == tree_access::read ? calls.allow(allowed_to_readers) : calls.allow(allowed_to_writers);
   if (how == tree_access::write || how == tree_access::restore)
@@ -150,6 +155,17 @@ outcome<void> allow_file_calls_only(tree_access how) {
     calls.allow(allowed_to_receivers);
     calls.allow_with(SYS_ioctl, 1, {FICLONERANGE}); // the sharing of extents
   }
+  return calls.install();
+}
+
+outcome<void> allow_codec_calls_only() {
+  constexpr unsigned long thread = CLONE_VM | CLONE_FS | CLONE_FILES | CLONE_SYSVSEM | CLONE_SIGHAND | CLONE_THREAD |
+                                   CLONE_SETTLS | CLONE_PARENT_SETTID | CLONE_CHILD_CLEARTID;
+  confinement::call_filter calls;
+  calls.allow(allowed_to_codecs);
+  calls.allow(allowed_to_all_threads);
+  calls.allow_with(SYS_clone, 0, {thread});
+  calls.answer(SYS_clone3, SECCOMP_RET_ERRNO | ENOSYS);
   return calls.install();
 }
 

@@ -1,3 +1,4 @@
+#include "backends/image/helper/archive_stream.hpp"
 #include "backends/image/helper/sources.hpp"
 
 #include <archive.h>
@@ -5,38 +6,37 @@
 #include <cerrno>
 #include <memory>
 #include <sys/stat.h>
-#include <unistd.h>
-#include <vector>
 
 namespace troupe::unpack {
 namespace {
 
-constexpr size_t block_size = 256 << 10;
-
 struct tar_input {
-  const archive_file& file;
-  report& to;
-  uint64_t offset = 0;
-  std::vector<char> block = std::vector<char>(block_size);
+  archive_stream stream;
+  std::exception_ptr thrown = nullptr; // it must not pass through the library
 };
 
 la_ssize_t read_block(archive* from, void* state, const void** out) {
   auto& in = *static_cast<tar_input*>(state);
-  ssize_t n;
-  do n = pread(in.file.fd, in.block.data(), in.block.size(), static_cast<off_t>(in.offset));
-  while (n < 0 && errno == EINTR);
-  if (n < 0) archive_set_error(from, errno, "Cannot read the image");
-  if (n > 0) in.offset += static_cast<uint64_t>(n);
-  in.to.read_up_to(in.offset, in.file.base);
-  *out = in.block.data();
-  return n;
+  try {
+    auto bytes = in.stream.next();
+    if (bytes) {
+      *out = bytes->data();
+      return static_cast<la_ssize_t>(bytes->size());
+    }
+    archive_set_error(from, EIO, "%s", bytes.error().message.c_str());
+  } catch (const std::bad_alloc&) {
+    in.thrown = std::current_exception();
+  }
+  return -1;
 }
 
 using reader = std::unique_ptr<archive, decltype(&archive_read_free)>;
 
+tl::unexpected<error> broken(const std::string& why) { return fail(fault::invalid, "The archive is broken: " + why); }
+
 tl::unexpected<error> broken(archive* from) {
   const char* why = archive_error_string(from);
-  return fail(fault::invalid, std::string{"The archive is broken: "} + (why ? why : "unknown format"));
+  return broken(why ? why : "unknown format");
 }
 
 outcome<void> open_reader(archive* from, tar_input& in) {
@@ -131,6 +131,22 @@ outcome<void> take(archive* from, archive_entry* e, entry_judge& judge) {
   return to->end_file(*attrs);
 }
 
+outcome<void> walk_entries(tar_input& in, entry_judge& judge) {
+  reader from{archive_read_new(), archive_read_free};
+  if (!from) return fail(fault::too_large, "Not enough memory to read the image");
+  if (auto ok = open_reader(from.get(), in); !ok) return ok;
+  for (archive_entry* e = nullptr; !judge.satisfied();) {
+    auto r = archive_read_next_header(from.get(), &e);
+    if (r == ARCHIVE_EOF) {
+      auto verified = in.stream.verify_end();
+      return verified ? verified : broken(verified.error().message);
+    }
+    if (r != ARCHIVE_OK && r != ARCHIVE_WARN) return broken(from.get());
+    if (auto ok = take(from.get(), e, judge); !ok) return ok;
+  }
+  return {};
+}
+
 } // namespace
 
 outcome<std::optional<entry_judge::verdict>> image_judge::judge(const archive_entry_facts& entry) {
@@ -141,17 +157,10 @@ outcome<std::optional<entry_judge::verdict>> image_judge::judge(const archive_en
 }
 
 outcome<void> walk_tar(const archive_file& file, entry_judge& judge, report& to) {
-  tar_input in{file, to};
-  reader from{archive_read_new(), archive_read_free};
-  if (!from) return fail(fault::too_large, "Not enough memory to read the image");
-  if (auto ok = open_reader(from.get(), in); !ok) return ok;
-  for (archive_entry* e = nullptr;;) {
-    auto r = archive_read_next_header(from.get(), &e);
-    if (r == ARCHIVE_EOF) return {};
-    if (r != ARCHIVE_OK && r != ARCHIVE_WARN) return broken(from.get());
-    if (auto ok = take(from.get(), e, judge); !ok) return ok;
-    if (judge.satisfied()) return {};
-  }
+  tar_input in{{file, to}};
+  auto walked = walk_entries(in, judge);
+  if (in.thrown) std::rethrow_exception(in.thrown);
+  return walked;
 }
 
 } // namespace troupe::unpack

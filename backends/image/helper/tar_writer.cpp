@@ -1,5 +1,7 @@
 #include "backends/image/helper/tar_writer.hpp"
 
+#include "messages/try.hpp"
+
 #include <algorithm>
 #include <archive.h>
 #include <archive_entry.h>
@@ -13,24 +15,15 @@ namespace {
 constexpr size_t write_block_size = 256 << 10;
 constexpr off_t hole_min = 64 << 10; // bytes
 
-struct filter_row {
-  std::string_view name;
-  int (*add)(archive*);
-};
-constexpr filter_row filters[] = {
-    {"none", archive_write_add_filter_none},   {"gzip", archive_write_add_filter_gzip},
-    {"bzip2", archive_write_add_filter_bzip2}, {"lzma", archive_write_add_filter_lzma},
-    {"xz", archive_write_add_filter_xz},       {"zstd", archive_write_add_filter_zstd},
-};
-
-la_ssize_t write_block(archive* to, void* state, const void* data, size_t size) {
-  for (;;) {
-    auto n = ::write(*static_cast<int*>(state), data, size);
-    if (n >= 0) return n;
-    if (errno == EINTR) continue;
-    archive_set_error(to, errno, "Cannot write the archive");
-    return -1;
+la_ssize_t write_block(archive* to, void* output, const void* data, size_t size) {
+  outcome<void> written;
+  try {
+    written = static_cast<compressor*>(output)->write({static_cast<const char*>(data), size});
+  } catch (const std::bad_alloc&) { // it must not pass through the library
+    written = fail(fault::too_large, "The compression exceeds the memory limit");
   }
+  if (!written) archive_set_error(to, EIO, "%s", written.error().message.c_str());
+  return written ? static_cast<la_ssize_t>(size) : -1;
 }
 
 using extent = tar_writer::extent;
@@ -81,7 +74,10 @@ void describe(archive_entry* e, const packed_entry& entry, int content) {
 
 } // namespace
 
-void tar_writer::closer::operator()(archive* to) const { archive_write_free(to); }
+void tar_writer::closer::operator()(archive* to) const {
+  archive_write_fail(to); // or an unfinished archive would get its end
+  archive_write_free(to);
+}
 
 tl::unexpected<error> tar_writer::failed(const std::string& path) const {
   const char* why = archive_error_string(to_.get());
@@ -89,24 +85,17 @@ tl::unexpected<error> tar_writer::failed(const std::string& path) const {
               "Cannot pack \"" + path.substr(0, 200) + "\": " + std::string{why ? why : "unknown reason"});
 }
 
-outcome<tar_writer> tar_writer::open(int fd, const std::string& filter, const std::string& level) {
-  auto row = std::find_if(std::begin(filters), std::end(filters), [&](auto& each) { return each.name == filter; });
-  if (row == std::end(filters)) return fail(fault::invalid, "Unknown compression: " + filter);
+outcome<tar_writer> tar_writer::open(int fd, const std::string& format, int level) {
   tar_writer out;
+  out.output_ = TRY(open_compressor(fd, format, level));
   out.to_.reset(archive_write_new());
-  out.fd_ = std::make_unique<int>(fd);
   out.block_.resize(write_block_size);
   auto* to = out.to_.get();
-  // A warning would mean that an external program does the work; all these are built in.
   bool good = to && archive_write_set_format_pax_restricted(to) == ARCHIVE_OK &&
-              archive_write_set_format_option(to, "pax", "xattrheader", "SCHILY") == ARCHIVE_OK &&
-              row->add(to) == ARCHIVE_OK;
-  if (good && filter == "gzip") good = archive_write_set_filter_option(to, "gzip", "timestamp", nullptr) == ARCHIVE_OK;
-  if (good && level != "0")
-    good = archive_write_set_filter_option(to, filter.c_str(), "compression-level", level.c_str()) == ARCHIVE_OK;
-  if (good) good = archive_write_set_bytes_per_block(to, write_block_size) == ARCHIVE_OK;
+              archive_write_set_format_option(to, "pax", "xattrheader", "SCHILY") == ARCHIVE_OK;
+  if (good) good = archive_write_set_bytes_per_block(to, compressor::block_size) == ARCHIVE_OK;
   if (good) good = archive_write_set_bytes_in_last_block(to, 1) == ARCHIVE_OK;
-  if (good) good = archive_write_open(to, out.fd_.get(), nullptr, write_block, nullptr) == ARCHIVE_OK;
+  if (good) good = archive_write_open(to, out.output_.get(), nullptr, write_block, nullptr) == ARCHIVE_OK;
   if (!good) return out.failed("the archive");
   return out;
 }
@@ -156,7 +145,7 @@ outcome<void> tar_writer::write_zeros(extent part, const std::string& path) {
 
 outcome<void> tar_writer::finish() {
   if (archive_write_close(to_.get()) != ARCHIVE_OK) return failed("the archive");
-  return {};
+  return output_->finish();
 }
 
 } // namespace troupe::unpack

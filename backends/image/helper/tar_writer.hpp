@@ -1,5 +1,6 @@
 #pragma once
 
+#include "backends/image/helper/compressor.hpp"
 #include "backends/image/helper/tree_sink.hpp"
 
 #include <memory>
@@ -19,15 +20,14 @@ struct packed_entry {
   std::vector<std::pair<std::string, std::string>> xattrs = {};
 };
 
-/// Writes a tarball to a descriptor: restricted pax, sparse files with their holes, which are not read, compressed by a
-/// library.
+/// Writes a tarball to a descriptor: restricted pax, sparse files with their holes, which are not read.
 class tar_writer {
 public:
   struct extent { // of a file, in bytes
     off_t begin, end;
   };
-  /// `filter`: none, gzip, bzip2, lzma, xz or zstd; `level`: of that program, 0 its own choice.
-  static outcome<tar_writer> open(int fd, const std::string& filter, const std::string& level);
+  /// `format` and `level`: see `open_compressor`.
+  static outcome<tar_writer> open(int fd, const std::string& format, int level);
   /// `content`: an open regular file, -1 for what has none.
   outcome<void> add(const packed_entry& entry, int content);
   outcome<void> finish();
@@ -40,8 +40,8 @@ private:
   outcome<void> write_zeros(extent part, const std::string& path);
   tl::unexpected<error> failed(const std::string& path) const;
 
+  std::unique_ptr<compressor> output_;
   std::unique_ptr<archive, closer> to_;
-  std::unique_ptr<int> fd_; // what the library writes to
   std::vector<char> block_;
 };
 
