@@ -3,8 +3,9 @@
 #include "backends/host/replace_file.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "backends/storage/run_program.hpp"
-#include "messages/unique_fd.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/host_programs.hpp"
+#include "runtime/base/io.hpp"
 
 #include <cerrno>
 #include <cstdlib>
@@ -91,6 +92,11 @@ outcome<void> load_profile(const std::string& folder, const std::string& text) {
   auto loaded = run_program(
       {"apparmor_parser", "--quiet", "--replace", "--write-cache", "--cache-loc=" + folder + "/cache", file});
   return loaded ? outcome<void>{} : tl::unexpected{loaded.error()};
+}
+
+outcome<void> load_compiled_profile(const std::string& compiled) {
+  auto file = TRY(open_path(kernel_place + "/.replace", O_WRONLY));
+  return write_all(file.get(), compiled, "the AppArmor profile to the kernel");
 }
 
 void unload_profile(const std::string& name) {

@@ -22,6 +22,8 @@ unsigned profile_parser_version();
 /// Has the kernel take the profile, in place of an older one of that name. `folder` is made, and keeps the text and
 /// what apparmor_parser makes of it: the same text again costs no compiling.
 outcome<void> load_profile(const std::string& folder, const std::string& text);
+/// The same for one that is already compiled.
+outcome<void> load_compiled_profile(const std::string& compiled);
 /// Succeeds where none is. Whoever it confined would be confined by nothing from then on.
 void unload_profile(const std::string& name);
 outcome<void> make_policy_space(const std::string& name);

@@ -1,5 +1,7 @@
 #include "backends/host/apparmor.hpp"
+#include "backends/host/compiled_profiles.hpp"
 #include "backends/instance/lxc/apparmor_profile.hpp"
+#include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 #include "tests/backends/lxc_fixture.hpp"
 #include "tests/support/catch.hpp"
@@ -81,6 +83,24 @@ TEST_CASE("the profile of every kind of container can be compiled", "[apparmor]"
       for (std::string space : {"", "t-1-c1"}) CHECK(compiles({"t-1-c1", space, privileged, nesting}));
   CHECK(compiles({"t-1-c1", "", false, false, "deny /etc/{a,b}/** w, # as he likes\nprofile inner /bin/x { file, }"}));
   CHECK_FALSE(compiles({"t-1-c1", "", false, false, "no rule"}));
+  std::filesystem::remove_all(place);
+}
+
+TEST_CASE("a profile from the cache equals one that is compiled with its own name", "[apparmor]") {
+  const std::filesystem::path place{"/tmp/troupe-apparmor-cache-" + std::to_string(::getpid())};
+  std::filesystem::create_directories(place);
+  const std::string features = "/usr/share/apparmor-features/features";
+  compiled_profiles cache{{"--kernel-features", features}};
+  for (std::string name : {"t-1-c1", "t-1-c2", "t-1-a~b_longer-name"}) {
+    auto text_for = [&, parser = profile_parser_version()](const std::string& as) {
+      return lxc::apparmor_profile({as, name, false, false, {}, parser});
+    };
+    write_text(place / "profile", text_for(name));
+    REQUIRE(run_program({"apparmor_parser", "--quiet", "--skip-kernel-load", "--skip-cache", "--kernel-features",
+                         features, "--ofile", place / "compiled", place / "profile"}) == 0);
+    CHECK((cache.get(name, text_for).value_or("") == read_whole_file(place / "compiled").value()));
+  }
+  CHECK_FALSE(cache.get("t-1-c1", [](auto&) { return "profile other { file, }"; }).has_value());
   std::filesystem::remove_all(place);
 }
 

@@ -52,10 +52,16 @@ class ApparmorTest(DaemonTest):
         self.assertIn(profile, self.label(name))
         self.daemon.turn("stop", name, force=True)
         eventually(lambda: self.profiles(name) == [], "the end of its profile")  # cleared away behind the answer
-        kept = self.daemon.dir / "logs" / name / "apparmor"
-        self.assertTrue((kept / "profile").exists())  # so that the next start need not compile it
-        self.daemon.lxc("delete", name)
-        self.assertFalse(kept.exists())
+
+    @unittest.skipUnless(HAS_IT, "this kernel has no AppArmor")
+    def test_containers_that_share_a_compilation_stay_apart(self):
+        names = [self.launch(word) for word in ("one", "two")]
+        first, second = (self.profiles(name)[0].split()[0] for name in names)
+        self.assertIn(f"{second}//&:{second}:unconfined", self.label(names[1]))
+        self.assertFalse(self.can(names[1], "cat /proc/kcore | head -c 1 | grep ."))
+        self.assertFalse(self.can(names[1], f"printf 'changeprofile :{first}:unconfined' > /proc/self/attr/current"))
+        for name in names:
+            self.assertFalse((self.daemon.dir / "logs" / name / "apparmor").exists())  # nothing was compiled for it alone
 
     @unittest.skipUnless(HAS_IT, "this kernel has no AppArmor")
     def test_privileged_containers_do_not_reach_the_kernel_by_accident(self):
@@ -73,6 +79,7 @@ class ApparmorTest(DaemonTest):
     @unittest.skipUnless(HAS_IT, "this kernel has no AppArmor")
     def test_lines_of_the_user_count(self):
         name = self.launch("raw", "-c", "raw.apparmor=deny /etc/passwd r,")
+        self.assertTrue((self.daemon.dir / "logs" / name / "apparmor/profile").exists())  # so that the next start need not compile it
         self.assertFalse(self.can(name, "cat /etc/passwd"))
         self.daemon.lxc("config", "set", name, "raw.apparmor=")
         self.daemon.turn("restart", name, force=True)

@@ -100,9 +100,10 @@ std::string apparmor_profile(const confinement& of) {
     if (applies(row.for_whom, of) && of.parser >= row.since) add(row.rule);
   for (auto& row : kernel_rows(of))
     for (auto& glob : all_but(std::string{row.folder}, row.kept)) add("deny " + glob + " wklx");
+  // The kernel looks a namespace up below the caller's own, so this reaches no other container's.
   if (!of.space.empty()) {
-    add("change_profile -> \":" + of.space + ":*\"");
-    add("change_profile -> \":" + of.space + "://*\"");
+    add("change_profile -> \":*:*\"");
+    add("change_profile -> \":*://*\"");
   }
   return text.append(of.raw).append("\n}\n");
 }

@@ -1,6 +1,7 @@
 #include "backends/instance/lxc/lxc_driver.hpp"
 
 #include "backends/host/apparmor.hpp"
+#include "backends/host/compiled_profiles.hpp"
 #include "backends/host/program_versions.hpp"
 #include "backends/host/replace_file.hpp"
 #include "backends/instance/cpu_allocator.hpp"
@@ -386,12 +387,21 @@ private:
 
   job_address job(const std::string& key, uint32_t seconds) const { return {key, place_.lxcpath, stage(), seconds}; }
 
-  /// Its profile lies beside its logs, and goes with them.
+  /// A profile with lines of the user is cached beside the instance's logs, and is deleted with them.
+  outcome<void> load(const confinement& wall, const std::string& log_dir) {
+    if (!wall.raw.empty()) return load_profile(log_dir + "/apparmor", apparmor_profile(wall));
+    auto text_for = [&](const std::string& name) {
+      auto renamed = wall;
+      renamed.name = name;
+      return apparmor_profile(renamed);
+    };
+    return profiles_.get(wall.name, text_for).and_then(load_compiled_profile);
+  }
   outcome<void> confine(const boot_plan& plan) {
     auto wall = confinement_of(plan, host_);
     if (!wall.space.empty())
       if (auto made = make_policy_space(wall.space); !made) return made;
-    auto loaded = load_profile(plan.log_dir + "/apparmor", apparmor_profile(wall));
+    auto loaded = load(wall, plan.log_dir);
     if (loaded) return {};
     release(plan.key);
     if (wall.raw.empty()) return loaded;
@@ -436,6 +446,7 @@ private:
   host_facts host_;
   cgroup_tree cgroups_;
   start_weights weights_{cgroups_};
+  compiled_profiles profiles_;
   std::mutex preparing_;
   std::array<std::mutex, 16> renewing_; // lxcfs, by key
   bool policies_written_ = false;       // by this daemon
