@@ -124,9 +124,11 @@ member_id sending_member(const entrance& at, const http_request& request, const 
   return request.peer.shown && is_clustered(records) ? cluster_door::of(at.context.with)->member_of(request.peer) : 0;
 }
 
+bool uploads_image(const route& row) { return row.method == "POST" && row.pattern == "/1.0/images"; }
+
 /// An image that its project has no room for is refused by its head, too. JSON, or the frame of a form, comes on top.
 uint64_t most_bytes(const http_request& request, const route& row, const services& with) {
-  if (row.method != "POST" || row.pattern != "/1.0/images") return upload_limit;
+  if (!uploads_image(row)) return upload_limit;
   auto records = with.db.read();
   auto room = room_for_image(records, home_of(records, project_of(request), feature::images));
   return std::min(room, upload_limit) + json_limit;
@@ -138,6 +140,7 @@ body_rule rule_of(entrance& at, const http_request& request) {
   bool file = found.row && (found.row->upload ||
                             (found.row->takes_files && request.header("Content-Type") == "application/octet-stream"));
   body_rule out{file, file ? most_bytes(request, *found.row, at.context.with) : json_limit};
+  if (file && uploads_image(*found.row)) out.observer = image_observer_for(request, at.context.with);
   if ((request.peer.address.empty() && !request.peer.is_unprivileged) || !found.row) return out;
   auto records = at.context.with.db.read();
   if (sending_member(at, request, records) != 0) return out;
@@ -151,8 +154,8 @@ body_rule rule_of(entrance& at, const http_request& request) {
   if (proved) out.forbidden = !judge_access(known->who, project, *found.row, found.parameters, records);
   if (out.forbidden && !file && known->who.knows(project) && !check_not_suspended(records, project))
     out.forbidden = false; // to say why
-  if (!proved || known->who.level == trust::none) out.limit = std::min(out.limit, strangers_limit);
-  return out;
+  if (proved && known->who.level != trust::none) return out;
+  return {file, std::min(out.limit, strangers_limit), out.forbidden};
 }
 
 void dispatch(const route& row, const rest_request& one) {

@@ -216,6 +216,7 @@ outcome<image_facts> look_at(image_store& files, const std::string& spool, const
     auto disk = repack_disk(upload.rootfs, request.disk_format, spool, progress, stop);
     if (!disk) return tl::unexpected{disk.error()};
     upload.rootfs = std::move(*disk);
+    upload.fingerprint.clear();
   }
   return files.inspect(upload, progress, stop);
 }

@@ -7,6 +7,7 @@
 #include "backends/image/image_format.hpp"
 #include "backends/image/qcow2_header.hpp"
 #include "backends/storage/root_disk.hpp"
+#include "backends/storage/writeback.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/sha256.hpp"
@@ -45,6 +46,14 @@ outcome<void> add_file(sha256_sum& sum, const unique_fd& file, uint64_t base, ui
     offset += n;
     if (progress) progress(std::min(base + offset, total), total);
   }
+}
+
+outcome<std::string> fingerprint_of(const image_upload& upload, uint64_t total, const progress_sink& progress,
+                                    const cancel_token* stop) {
+  sha256_sum sum;
+  TRY(add_file(sum, upload.metadata, 0, total, progress, stop));
+  if (upload.rootfs) TRY(add_file(sum, upload.rootfs, TRY(size_of(upload.metadata)), total, progress, stop));
+  return sum.hex();
 }
 
 outcome<disk_facts> judge_file(const unique_fd& file, uint64_t size_max) {
@@ -150,10 +159,9 @@ outcome<image_facts> image_store::inspect(const image_upload& upload, const prog
       if (progress) progress(base + done / 2, out.size);
     };
   };
-  sha256_sum sum;
-  TRY(add_file(sum, upload.metadata, 0, out.size, half(0), stop));
-  if (out.split) TRY(add_file(sum, upload.rootfs, *first, out.size, half(0), stop));
-  out.fingerprint = sum.hex();
+  for (int each : archives) start_writeback(each);
+  out.fingerprint =
+      upload.fingerprint.empty() ? TRY(fingerprint_of(upload, out.size, half(0), stop)) : upload.fingerprint;
   auto found = TRY(check.wait(half(out.size / 2), stop));
   out.virtual_machine = found.virtual_machine;
   out.disk_size = out.split ? disk_size : found.disk_size;

@@ -23,9 +23,10 @@ using skip_sink = std::function<void(const std::string& description)>;
 
 /// An uploaded image before it is stored: unnamed temporary files, gone if we die.
 struct image_upload {
-  unique_fd metadata;   // the unified tarball, or the metadata half
-  unique_fd rootfs;     // split only
-  std::string filename; // as the client named it
+  unique_fd metadata;      // the unified tarball, or the metadata half
+  unique_fd rootfs;        // split only
+  std::string filename;    // as the client named it
+  std::string fingerprint; // if it was computed while the files arrived; clear it when you change them
 };
 
 struct image_facts {
@@ -36,10 +37,6 @@ struct image_facts {
   message<schema::ImageMetadata> metadata;
   uint64_t disk_size = 0; // of a virtual machine: bytes that it sees
 };
-
-/// Splits a multipart/form-data body (spooled to `body`) into the parts `metadata` and `rootfs` / `rootfs.img`.
-outcome<image_upload> split_multipart(const unique_fd& body, std::string_view content_type,
-                                      const std::string& spool_dir);
 
 /// A directory for the server's files. It stays accessible for as long as `mount` exists.
 struct files_directory {

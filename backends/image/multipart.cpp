@@ -1,16 +1,16 @@
-#include "backends/image/image_files.hpp"
-#include "backends/image/image_store.hpp"
+#include "backends/image/multipart.hpp"
+
+#include "messages/config_map.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
 #include <cstring>
-#include <vector>
+#include <optional>
 
 namespace troupe {
 namespace {
 
-constexpr size_t scan_block = 1 << 20;
 constexpr size_t headers_max = 16 << 10;
 constexpr size_t boundary_max = 70; // RFC 2046
 constexpr size_t filename_max = 255;
@@ -77,90 +77,23 @@ outcome<std::string> boundary_of(std::string_view content_type) {
   return out;
 }
 
-/// Where `needle` starts at or after `from`; memory does not grow with the body.
-outcome<uint64_t> find(const unique_fd& body, uint64_t from, std::string_view needle) {
-  std::vector<char> block(scan_block);
-  size_t held = 0; // the end of the last block, where a needle may have begun
-  for (uint64_t at = from;;) {
-    auto n = TRY(read_at(body, at, block.data() + held, block.size() - held));
-    const size_t have = held + n;
-    if (const auto* hit = static_cast<const char*>(memmem(block.data(), have, needle.data(), needle.size())))
-      return at - held + static_cast<uint64_t>(hit - block.data());
-    if (n == 0) return malformed("it ends early");
-    at += n;
-    held = std::min(have, needle.size() - 1);
-    std::memmove(block.data(), block.data() + have - held, held);
+/// The parameters of the Content-Disposition among `lines`, each of which begins with a line end.
+outcome<config_map> disposition_in(std::string_view lines) {
+  std::optional<config_map> found;
+  while (!lines.empty()) {
+    lines.remove_prefix(2);
+    auto line = lines.substr(0, lines.find("\r\n"));
+    lines.remove_prefix(line.size());
+    auto colon = line.find(':');
+    if (colon == line.npos || colon == 0) return malformed("a part has a header without a name");
+    if (!same_word(trimmed(line.substr(0, colon)), "Content-Disposition")) continue;
+    auto value = TRY(parse_value(line.substr(colon + 1)));
+    if (found || !same_word(value.value, "form-data")) return malformed("a part is not form data");
+    found = std::move(value.parameters);
   }
+  if (!found) return malformed("a part has no Content-Disposition");
+  return std::move(*found);
 }
-
-struct form_part {
-  std::string name, filename;
-  uint64_t begin = 0, end = 0; // of the content
-  bool last = false;
-};
-
-class form_reader {
-public:
-  form_reader(const unique_fd& body, std::string boundary) : body_{body}, delimiter_{"\r\n--" + std::move(boundary)} {}
-
-  /// The body starts with the delimiter, without the line end that precedes all later ones.
-  outcome<void> begin() {
-    auto text = TRY(peek(0, delimiter_.size() - 2));
-    if (text != std::string_view{delimiter_}.substr(2)) return malformed("it does not start with its boundary");
-    at_ = text.size();
-    return {};
-  }
-
-  outcome<form_part> next() {
-    auto head = TRY(peek(at_, headers_max));
-    if (!head.starts_with("\r\n")) return malformed("its parts do not follow one another");
-    auto end = head.find("\r\n\r\n");
-    if (end == head.npos) return malformed("the headers of a part do not end");
-    form_part out;
-    TRY(read_headers(std::string_view{head}.substr(0, end), out));
-    out.begin = at_ + end + 4;
-    // An empty part's delimiter shares the line end of its headers.
-    auto stop = TRY(find(body_, out.begin - 2, delimiter_));
-    if (stop < out.begin) return malformed("a part is empty");
-    out.end = stop;
-    at_ = stop + delimiter_.size();
-    auto after = TRY(peek(at_, 2));
-    out.last = after == "--";
-    return out;
-  }
-
-private:
-  outcome<std::string> peek(uint64_t at, size_t count) {
-    std::string out(count, '\0');
-    auto n = TRY(read_at(body_, at, out.data(), count));
-    out.resize(n);
-    return out;
-  }
-
-  static outcome<void> read_headers(std::string_view lines, form_part& out) {
-    bool found = false;
-    while (!lines.empty()) {
-      lines.remove_prefix(2);
-      auto line = lines.substr(0, lines.find("\r\n"));
-      lines.remove_prefix(line.size());
-      auto colon = line.find(':');
-      if (colon == line.npos || colon == 0) return malformed("a part has a header without a name");
-      if (!same_word(trimmed(line.substr(0, colon)), "Content-Disposition")) continue;
-      auto value = parse_value(line.substr(colon + 1));
-      if (!value) return tl::unexpected{value.error()};
-      if (found || !same_word(value->value, "form-data")) return malformed("a part is not form data");
-      found = true;
-      out.name = get(value->parameters, "name");
-      out.filename = get(value->parameters, "filename");
-    }
-    if (!found) return malformed("a part has no Content-Disposition");
-    return {};
-  }
-
-  const unique_fd& body_;
-  std::string delimiter_;
-  uint64_t at_ = 0;
-};
 
 outcome<std::string> plain_filename(std::string_view name) {
   auto out = name.substr(name.find_last_of("/\\") + 1); // npos + 1 is 0
@@ -170,37 +103,93 @@ outcome<std::string> plain_filename(std::string_view name) {
   return std::string{out};
 }
 
-outcome<unique_fd> copied(const unique_fd& body, const form_part& from, const std::string& spool_dir) {
-  auto file = unnamed_file(spool_dir);
-  if (!file) return file;
-  TRY(copy_range(body, from.begin, from.end - from.begin, *file));
-  return file;
-}
-
 } // namespace
 
-outcome<image_upload> split_multipart(const unique_fd& body, std::string_view content_type,
-                                      const std::string& spool_dir) {
-  auto boundary = TRY(boundary_of(content_type));
-  form_reader form{body, std::move(boundary)};
-  TRY(form.begin());
-  auto metadata = TRY(form.next());
-  if (metadata.name != "metadata") return malformed("its first part must be \"metadata\"");
-  if (metadata.last) return malformed("it has no root file system");
-  auto rootfs = TRY(form.next());
-  if (rootfs.name != "rootfs" && rootfs.name != "rootfs.img")
-    return malformed("its second part must be \"rootfs\" or \"rootfs.img\"");
-  if (!rootfs.last) return malformed("it has more than two parts");
+outcome<image_form_parser> image_form_parser::open(std::string_view content_type) {
+  return image_form_parser{TRY(boundary_of(content_type))};
+}
 
-  image_upload out;
-  auto filename = TRY(plain_filename(rootfs.filename));
-  out.filename = std::move(filename);
-  // All of the form is understood before the first byte is copied.
-  auto first = TRY(copied(body, metadata, spool_dir));
-  auto second = TRY(copied(body, rootfs, spool_dir));
-  out.metadata = std::move(first);
-  out.rootfs = std::move(second);
-  return out;
+outcome<void> image_form_parser::take(std::string_view bytes, const content_sink& sink) {
+  held_ += bytes;
+  std::string_view rest{held_};
+  while (TRY(step(rest, sink))) {
+  }
+  held_.erase(0, held_.size() - rest.size());
+  return {};
+}
+
+outcome<std::string> image_form_parser::finish() const {
+  if (at_ != phase::done) return malformed("it ends early");
+  return filename_;
+}
+
+outcome<bool> image_form_parser::step(std::string_view& rest, const content_sink& sink) {
+  switch (at_) {
+    case phase::start:
+      return read_start(rest);
+    case phase::headers:
+      return read_headers(rest);
+    case phase::content:
+      return read_content(rest, sink);
+    case phase::after_content:
+      return read_after_content(rest);
+    case phase::done:
+      break;
+  }
+  rest = {};
+  return false;
+}
+
+// The first delimiter lacks the line end that precedes all later ones.
+outcome<bool> image_form_parser::read_start(std::string_view& rest) {
+  auto first = std::string_view{delimiter_}.substr(2);
+  if (rest.size() < first.size()) return false;
+  if (!rest.starts_with(first)) return malformed("it does not start with its boundary");
+  rest.remove_prefix(first.size());
+  at_ = phase::headers;
+  return true;
+}
+
+outcome<bool> image_form_parser::read_headers(std::string_view& rest) {
+  if (rest.size() >= 2 && !rest.starts_with("\r\n")) return malformed("its parts do not follow one another");
+  auto end = rest.substr(0, headers_max).find("\r\n\r\n");
+  if (end == rest.npos)
+    return rest.size() < headers_max ? outcome<bool>{false} : malformed("the headers of a part do not end");
+  auto disposition = TRY(disposition_in(rest.substr(0, end)));
+  auto name = get(disposition, "name");
+  if (!in_rootfs_ && name != "metadata") return malformed("its first part must be \"metadata\"");
+  if (in_rootfs_ && name != "rootfs" && name != "rootfs.img")
+    return malformed("its second part must be \"rootfs\" or \"rootfs.img\"");
+  if (in_rootfs_) filename_ = TRY(plain_filename(get(disposition, "filename")));
+  rest.remove_prefix(end + 2); // an empty part's delimiter shares the last line end
+  has_content_ = false;
+  at_ = phase::content;
+  return true;
+}
+
+outcome<bool> image_form_parser::read_content(std::string_view& rest, const content_sink& sink) {
+  if (!has_content_) {
+    if (rest.size() < delimiter_.size()) return false;
+    if (rest.starts_with(delimiter_)) return malformed("a part is empty");
+    rest.remove_prefix(2);
+    has_content_ = true;
+  }
+  const auto* found = static_cast<const char*>(memmem(rest.data(), rest.size(), delimiter_.data(), delimiter_.size()));
+  auto size = found ? static_cast<size_t>(found - rest.data()) : rest.size() - std::min(rest.size(), delimiter_.size());
+  if (size > 0) TRY(sink(in_rootfs_, rest.substr(0, size)));
+  rest.remove_prefix(found ? size + delimiter_.size() : size);
+  if (found) at_ = phase::after_content;
+  return found != nullptr;
+}
+
+outcome<bool> image_form_parser::read_after_content(std::string_view& rest) {
+  if (rest.size() < 2) return false;
+  const bool is_last = rest.starts_with("--");
+  if (is_last && !in_rootfs_) return malformed("it has no root file system");
+  if (!is_last && in_rootfs_) return malformed("it has more than two parts");
+  in_rootfs_ = true;
+  at_ = is_last ? phase::done : phase::headers;
+  return true;
 }
 
 } // namespace troupe

@@ -123,7 +123,7 @@ void http_connection::apply_rule(bool more_follows) {
     auto moved = [weak = weak_from_this()] {
       if (auto self = weak.lock()) self->spool_moved();
     };
-    x.spool = std::make_shared<http_spool>(stream_->context().shared_from_this(), moved);
+    x.spool = std::make_shared<http_spool>(stream_->context().shared_from_this(), moved, x.rule.observer);
   }
   stream_->set_deadline(context_.limits.body_timeout);
   if (!x.parser.expects_continue() || more_follows || x.frame.version_1_0) return;
@@ -159,6 +159,7 @@ void http_connection::spool_moved() {
   if (x.at != phase::spooling || !x.spool->finished()) return;
   x.request.spool_size = x.spool->size();
   x.request.spool = x.spool->take();
+  x.request.observer = std::move(x.rule.observer);
   dispatch();
 }
 

@@ -49,4 +49,19 @@ void open_unnamed_file(http_context& context, file_job_done done) {
   });
 }
 
+void run_blocking(http_context& context, std::function<void()> work, std::function<void()> done) {
+  struct work_job {
+    uv_work_t request{};
+    std::function<void()> work, done;
+    std::shared_ptr<void> open;
+  };
+  auto* made = new work_job{{}, std::move(work), std::move(done), context.open};
+  made->request.data = made;
+  uv_queue_work(
+      context.uv, &made->request, [](uv_work_t* request) { static_cast<work_job*>(request->data)->work(); },
+      [](uv_work_t* request, int) {
+        std::unique_ptr<work_job> { static_cast<work_job*>(request->data) } -> done();
+      });
+}
+
 } // namespace troupe

@@ -19,5 +19,7 @@ void read_file(http_context& context, int fd, char* into, size_t size, uint64_t 
 void write_file(http_context& context, int fd, const char* from, size_t size, uint64_t offset, file_job_done done);
 /// An unnamed file (O_TMPFILE) below the spool directory: it is gone with its descriptor, also after a crash.
 void open_unnamed_file(http_context& context, file_job_done done);
+/// Any other work that may block. It must not throw.
+void run_blocking(http_context& context, std::function<void()> work, std::function<void()> done);
 
 } // namespace troupe

@@ -37,11 +37,20 @@ struct http_peer {
   bool is_unprivileged = false; // it came by a unix socket that does not make its peers administrators
 };
 
+/// Works on a spooled body while it arrives.
+class body_observer {
+public:
+  virtual ~body_observer() = default;
+  /// Gets the body in order, on a thread that may block. A small body does not come here.
+  virtual void take(std::string_view bytes) = 0;
+};
+
 /// What to do with a request's body; decided from its head, before the body is read.
 struct body_rule {
   bool spool = false;       // false: into `body` in memory; true: into an unnamed temporary file
   uint64_t limit = 1 << 20; // bytes; more is answered 413 and the connection closed
   bool forbidden = false;   // answered 403 at once: not a byte of the body is kept
+  std::shared_ptr<body_observer> observer = nullptr;
 };
 
 struct http_request {
@@ -54,6 +63,7 @@ struct http_request {
   std::string body;
   unique_fd spool; // rewound; with rule.spool, if the request has a body
   uint64_t spool_size = 0;
+  std::shared_ptr<body_observer> observer; // that of the rule
   http_peer peer;
   bool wants_websocket = false; // Upgrade: websocket with a valid key
 

@@ -8,8 +8,9 @@
 
 namespace troupe {
 
-http_spool::http_spool(std::shared_ptr<http_context> context, std::function<void()> on_progress)
-    : context_{std::move(context)}, on_progress_{std::move(on_progress)} {}
+http_spool::http_spool(std::shared_ptr<http_context> context, std::function<void()> on_progress,
+                       std::shared_ptr<body_observer> observer)
+    : context_{std::move(context)}, on_progress_{std::move(on_progress)}, observer_{std::move(observer)} {}
 
 void http_spool::append(std::string_view bytes) {
   if (failure_) return;
@@ -47,10 +48,21 @@ void http_spool::run() {
     writing_.clear();
     writing_.swap(waiting_);
     written_ = 0;
+    if (observer_ && !writing_.empty()) return observe();
   }
   if (writing_.empty()) return;
   job_ = true;
   write_file(*context_, file_.get(), writing_.data() + written_, writing_.size() - written_, size_, then);
+}
+
+void http_spool::observe() {
+  job_ = true;
+  run_blocking(
+      *context_, [this] { observer_->take(writing_); },
+      [self = shared_from_this()] {
+        self->job_ = false;
+        if (self->on_progress_) self->run();
+      });
 }
 
 void http_spool::ended(ssize_t result) {

@@ -10,6 +10,7 @@
 
 namespace troupe {
 
+class body_observer;
 class http_context;
 
 /// A request body on its way into an unnamed file, with bounded memory: the owner stops reading above `full_bytes` and
@@ -20,7 +21,8 @@ public:
   static constexpr size_t full_bytes = 1 << 20, small_bytes = 64 << 10;
 
   /// `on_progress` is called after each write, and with an error set once if it failed.
-  http_spool(std::shared_ptr<http_context> context, std::function<void()> on_progress);
+  http_spool(std::shared_ptr<http_context> context, std::function<void()> on_progress,
+             std::shared_ptr<body_observer> observer = nullptr);
 
   void append(std::string_view bytes);
   void finish(); // finished() is true now, or when on_progress is called
@@ -36,10 +38,12 @@ public:
 private:
   bool stay_in_memory();
   void run();
+  void observe();
   void ended(ssize_t result);
 
   std::shared_ptr<http_context> context_;
   std::function<void()> on_progress_;
+  std::shared_ptr<body_observer> observer_;
   unique_fd file_;
   std::string waiting_, writing_;
   size_t written_ = 0; // of writing_

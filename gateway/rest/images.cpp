@@ -2,6 +2,7 @@
 #include "actors/images/image_publish.hpp"
 #include "actors/images/image_send.hpp"
 #include "actors/records/image_records.hpp"
+#include "backends/image/image_receiver.hpp"
 #include "gateway/rest/all_projects.hpp"
 #include "gateway/rest/image_seal.hpp"
 #include "gateway/rest/overviews.hpp"
@@ -231,7 +232,18 @@ void put_image_with(const rest_request& from, bool patch) {
                         from.project});
 }
 
+struct image_observer final : body_observer {
+  image_observer(std::string_view content_type, const std::string& spool)
+      : receiver{std::string{content_type}, spool} {}
+  void take(std::string_view bytes) override { receiver.take(bytes); }
+  image_receiver receiver;
+};
+
 } // namespace
+
+std::shared_ptr<body_observer> image_observer_for(const http_request& head, const services& with) {
+  return std::make_shared<image_observer>(head.header("Content-Type"), with.dir.spool);
+}
 
 void get_images(const rest_request& from) {
   reply_from_blocking_thread(from, [from] { return list_images(from); });
@@ -239,20 +251,14 @@ void get_images(const rest_request& from) {
 
 void post_images(const rest_request& from) {
   bool taken = from.with().blocking.submit([from] {
-    auto type = from.http->header("Content-Type");
+    auto observer = from.http->observer ? from.http->observer : image_observer_for(*from.http, from.with());
+    auto& receiver = dynamic_cast<image_observer&>(*observer).receiver;
     auto start = read_start(from, 1 << 20);
-    if (!type.starts_with("multipart/form-data") && !start.empty() && start.front() == '{')
-      return post_json(from, start);
+    if (!receiver.is_form() && start.starts_with('{')) return post_json(from, start);
     if (start.empty()) return reply_error(from, {fault::invalid, "The image is missing"});
-    image_upload files;
-    if (type.starts_with("multipart/form-data")) {
-      auto parts = split_multipart(from.http->spool, type, from.with().dir.spool);
-      if (!parts) return reply_error(from, parts.error());
-      files = std::move(*parts);
-    } else {
-      files.metadata = std::move(from.http->spool);
-    }
-    auto upload = upload_of(from, std::move(files));
+    auto files = receiver.finish(std::move(from.http->spool));
+    if (!files) return reply_error(from, files.error());
+    auto upload = upload_of(from, std::move(*files));
     if (!upload) return reply_error(from, upload.error());
     upload->asked = from.project;
     // A server that is not known here may wait for the end with what let it in.

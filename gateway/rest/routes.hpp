@@ -157,6 +157,8 @@ void get_vm_disk(const rest_request&);
 // images.cpp
 void get_images(const rest_request&);
 void post_images(const rest_request&);
+/// For the body of that request.
+std::shared_ptr<body_observer> image_observer_for(const http_request& head, const services& with);
 void get_image(const rest_request&);
 void put_image(const rest_request&);
 void patch_image(const rest_request&);

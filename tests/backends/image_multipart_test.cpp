@@ -1,4 +1,7 @@
+#include "backends/image/image_receiver.hpp"
 #include "tests/backends/image_archives.hpp"
+
+#include <random>
 
 using namespace troupe;
 using namespace troupe::test;
@@ -21,7 +24,7 @@ std::string content_of(const unique_fd& fd) {
 }
 
 outcome<image_upload> split(const std::string& body, const std::string& content_type = type) {
-  return split_multipart(file_of(body), content_type, "/tmp");
+  return image_receiver{content_type, "/tmp"}.finish(file_of(body));
 }
 
 const std::string meta = part("name=\"metadata\"; filename=\"meta.tar.gz\"", "META");
@@ -37,7 +40,7 @@ TEST_CASE("a form's two parts become two files") {
   CHECK(content_of(upload->rootfs) == "ROOT");
   CHECK(upload->filename == "root \"1\".squashfs");
   CHECK(split(meta + part("name=rootfs.img", "VM") + "--XyZ--").has_value());
-  CHECK(split(meta + root + "--XyZ--\r\n", "Multipart/Form-Data; charset=x; boundary=\"XyZ\"").has_value());
+  CHECK(split(meta + root + "--XyZ--\r\n", "multipart/form-data; Charset=x; boundary=\"XyZ\"").has_value());
 }
 
 TEST_CASE("large parts, line ends and near-boundaries in binary content survive") {
@@ -58,10 +61,27 @@ TEST_CASE("large parts, line ends and near-boundaries in binary content survive"
   }
 }
 
+TEST_CASE("an upload has its fingerprint and its files, however its body is cut") {
+  std::mt19937 random{7};
+  const auto content = noise(300) + "\r\n--Xy\r\n\r\n--X" + noise(300, 2);
+  const auto form = meta + part("name=rootfs; filename=r", content) + "--XyZ--\r\nepilogue";
+  for (int round = 0; round < 200; ++round) {
+    const bool is_form = round % 4 != 0;
+    image_receiver receiver{is_form ? type : "application/octet-stream", "/tmp"};
+    auto seen = std::string_view{form}.substr(0, round % 2 == 0 ? form.size() : random() % form.size());
+    for (size_t size = 0; !seen.empty(); seen.remove_prefix(size))
+      receiver.take(seen.substr(0, size = std::min<size_t>(seen.size(), 1 + random() % (1 + round))));
+    auto upload = receiver.finish(file_of(form));
+    REQUIRE(upload.has_value());
+    CHECK(upload->fingerprint == sha256_hex(is_form ? "META" + content : form));
+    CHECK(content_of(upload->metadata) == (is_form ? "META" : form));
+    if (is_form) CHECK(content_of(upload->rootfs) == content);
+  }
+}
+
 TEST_CASE("malformed forms are refused") {
   const std::string end = "--XyZ--";
   auto [body, content_type] = GENERATE_COPY(table<std::string, std::string>({
-      {meta + root + end, "application/octet-stream"},
       {meta + root + end, "multipart/form-data"},
       {meta + root + end, "multipart/form-data; boundary="},
       {meta + root + end, "multipart/form-data; boundary=" + std::string(71, 'x')},

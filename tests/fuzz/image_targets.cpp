@@ -1,5 +1,6 @@
 #include "backends/backup/partitions.hpp"
 #include "backends/image/bounded_yaml.hpp"
+#include "backends/image/multipart.hpp"
 #include "backends/image/qcow2_header.hpp"
 #include "backends/image/remote/image_catalog.hpp"
 #include "backends/image/remote/simplestreams.hpp"
@@ -36,6 +37,21 @@ bool image_template(std::string_view input) {
   return rendered.has_value();
 }
 
+std::optional<std::array<std::string, 2>> parts_of_form(std::string_view body, size_t piece) {
+  auto form = image_form_parser::open("multipart/form-data; boundary=b").value();
+  std::array<std::string, 2> parts;
+  auto keep = [&](bool is_rootfs, std::string_view bytes) { return parts[is_rootfs] += bytes, outcome<void>{}; };
+  for (size_t at = 0; at < body.size(); at += piece)
+    if (!form.take(body.substr(at, piece), keep)) return std::nullopt;
+  return form.finish() ? std::optional{parts} : std::nullopt;
+}
+
+bool image_form(std::string_view input) {
+  auto whole = parts_of_form(input, input.size());
+  require(whole == parts_of_form(input, 3), "the parts do not depend on how the body arrives");
+  return whole.has_value();
+}
+
 bool qcow2(std::string_view input) {
   constexpr uint64_t file_size = 1 << 20, size_max = uint64_t{128} << 30;
   auto disk = judge_disk(input.substr(0, qcow2_head_size), file_size, size_max);
@@ -68,11 +84,9 @@ bool yaml(std::string_view input) {
   return document.has_value();
 }
 
-const registration image_targets[] = {{"simplestreams", simplestreams},
-                                      {"template", image_template},
-                                      {"qcow2", qcow2},
-                                      {"disk_tables", disk_tables},
-                                      {"yaml", yaml}};
+const registration image_targets[] = {{"simplestreams", simplestreams}, {"template", image_template},
+                                      {"image_form", image_form},       {"qcow2", qcow2},
+                                      {"disk_tables", disk_tables},     {"yaml", yaml}};
 
 } // namespace
 } // namespace troupe::fuzz

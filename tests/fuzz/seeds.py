@@ -103,6 +103,8 @@ SEEDS: dict[str, dict[str, bytes]] = {
         "deep-brackets": b"{{ " + b"(" * DEEP + b" }}",
         "deep-blocks": b"{% if 1 %}" * 10_000,
     },
+    "image_form": {"valid": b"".join(b'--b\r\nContent-Disposition: form-data; name=%s; filename="a\\"b"\r\n\r\n\r\n--a\r\n' % name
+                                     for name in (b"metadata", b"rootfs")) + b"--b--\r\n"},
     "qcow2": {"valid-2": qcow2_header(2), "valid-3": qcow2_header(3)},
     "disk_tables": {f"valid-{name}": start.ljust(2048, b"\0") for name, start in (
         ("qcow2", b"QFI\xfb\0\0\0\3"), ("vdi", bytes(64) + b"\x7f\x10\xda\xbe"), ("mbr", bytes(510) + b"\x55\xaa"),

@@ -1,6 +1,7 @@
 #include "backends/image/remote/file_fetch.hpp"
 
 #include "backends/image/image_files.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/sha256.hpp"
 
 #include <algorithm>
@@ -19,10 +20,12 @@ constexpr std::chrono::seconds text_silence_max{15}, text_whole_max{3600};
 
 class download {
 public:
-  download(const remote_file& what, uint64_t bytes_max, const progress_sink& progress, unique_fd file)
-      : what_{what}, bytes_max_{bytes_max}, progress_{progress}, file_{std::move(file)} {}
+  download(const remote_file& what, uint64_t bytes_max, const progress_sink& progress, unique_fd file,
+           const unique_fd& preceding)
+      : what_{what}, bytes_max_{bytes_max}, progress_{progress}, file_{std::move(file)}, preceding_{preceding} {}
 
   outcome<fetched_file> run(const web_route& by, const cancel_token& stop) {
+    TRY(restart_sums());
     for (unsigned idle = 0;;) {
       auto before = have_;
       auto reply = transfer_web(
@@ -53,6 +56,12 @@ private:
     return out;
   }
 
+  outcome<void> restart_sums() {
+    sum_ = {};
+    joint_sum_ = {};
+    return preceding_ ? joint_sum_.add_file(preceding_.get(), "a downloaded file") : outcome<void>{};
+  }
+
   outcome<void> begin(const web_reply& reply) {
     auto etag = get(reply.headers, "etag");
     validator_ = etag.starts_with("W/") || etag.empty() ? get(reply.headers, "last-modified") : etag;
@@ -63,7 +72,7 @@ private:
     if (reply.total > bytes_max_) return no_room();
     if (reply.from == have_) return {};
     have_ = reply.from; // all anew
-    sum_ = {};
+    TRY(restart_sums());
     if (ftruncate(file_.get(), 0) != 0) return fail_errno(errno, "Cannot write a downloaded file");
     return {};
   }
@@ -78,6 +87,7 @@ private:
       if (n < 0 && errno == EINTR) continue;
       if (n < 0) return fail_errno(errno, "Cannot write a downloaded file");
       sum_.add(bytes.substr(0, static_cast<size_t>(n)));
+      if (preceding_) joint_sum_.add(bytes.substr(0, static_cast<size_t>(n)));
       have_ += static_cast<uint64_t>(n);
       bytes.remove_prefix(static_cast<size_t>(n));
     }
@@ -86,7 +96,9 @@ private:
   }
 
   outcome<fetched_file> finish(web_reply reply) {
-    if (what_.sha256.empty() || sum_.hex() == what_.sha256) return fetched_file{std::move(file_), std::move(reply)};
+    auto sum = sum_.hex();
+    if (what_.sha256.empty() || sum == what_.sha256)
+      return fetched_file{std::move(file_), std::move(reply), preceding_ ? joint_sum_.hex() : sum};
     std::string which = what_.own_sum ? "was requested" : "its server announced";
     return fail(fault::invalid, place() + " is not the file that " + which + ": its SHA-256 differs");
   }
@@ -114,7 +126,8 @@ private:
   uint64_t bytes_max_;
   const progress_sink& progress_;
   unique_fd file_;
-  sha256_sum sum_;
+  const unique_fd& preceding_;
+  sha256_sum sum_, joint_sum_;
   std::string validator_;
   uint64_t have_ = 0, total_ = what_.size;
 };
@@ -138,10 +151,11 @@ uint64_t room_in(const std::string& folder) {
 }
 
 outcome<fetched_file> fetch_file(const remote_file& what, const web_route& by, const std::string& spool,
-                                 uint64_t bytes_max, const progress_sink& progress, const cancel_token& stop) {
+                                 uint64_t bytes_max, const progress_sink& progress, const cancel_token& stop,
+                                 const unique_fd& preceding) {
   auto file = unnamed_file(spool);
   if (!file) return tl::unexpected{file.error()};
-  return download{what, bytes_max, progress, std::move(*file)}.run(by, stop);
+  return download{what, bytes_max, progress, std::move(*file), preceding}.run(by, stop);
 }
 
 web_transfer text_request(const std::string& url, const web_route& by) {

@@ -15,6 +15,7 @@ struct remote_file {
 struct fetched_file {
   unique_fd file; // unnamed, in the spool folder
   web_reply reply;
+  std::string sha256; // of `preceding` and the file
 };
 
 /// An http or https URL with a host, without a user, and with nothing in it that would have to be escaped.
@@ -25,9 +26,11 @@ uint64_t room_in(const std::string& folder);
 
 /// Fetches a file of any size; its hash is counted while it comes. A broken line is taken up where it broke, as long as
 /// each try brings something more. `bytes_max`: what there is room for. Blocks. What does not fit what is known of the
-/// file is fault::invalid, with the server's name.
+/// file is fault::invalid, with the server's name. `preceding`: the metadata file, if this is the second file of an
+/// image.
 outcome<fetched_file> fetch_file(const remote_file& what, const web_route& by, const std::string& spool,
-                                 uint64_t bytes_max, const progress_sink& progress, const cancel_token& stop);
+                                 uint64_t bytes_max, const progress_sink& progress, const cancel_token& stop,
+                                 const unique_fd& preceding = {});
 
 /// A request for a document that somebody waits for. It goes on while bytes arrive, for an hour at most.
 web_transfer text_request(const std::string& url, const web_route& by);

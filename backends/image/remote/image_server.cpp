@@ -1,6 +1,7 @@
 #include "backends/image/remote/image_server.hpp"
 
 #include "backends/image/image_files.hpp"
+#include "backends/image/image_receiver.hpp"
 #include "backends/image/remote/file_fetch.hpp"
 #include "backends/image/remote/image_protocol.hpp"
 #include "messages/percent.hpp"
@@ -84,17 +85,18 @@ outcome<image_upload> fetch_image(const found_image& image, const image_place& p
   std::string form;
   for (auto& file : files_of(image, place)) {
     auto sink = [&](uint64_t done, uint64_t) { progress(before + done, std::max(total, before + done)); };
-    auto came = fetch_file(file, place.by, spool, room - before, sink, stop);
+    auto came = fetch_file(file, place.by, spool, room - before, sink, stop, out.metadata);
     if (!came) return tl::unexpected{came.error()};
     auto size = size_of(came->file);
     if (!size) return tl::unexpected{size.error()};
     before += *size;
     form = get(came->reply.headers, "content-type");
+    out.fingerprint = std::move(came->sha256);
     (out.metadata ? out.rootfs : out.metadata) = std::move(came->file);
   }
   out.filename = image.read([](schema::FoundImage::Reader i) { return text(i.getSpec().getFilename()); });
   if (out.rootfs || !form.starts_with("multipart/form-data")) return out;
-  auto parts = split_multipart(out.metadata, form, spool);
+  auto parts = image_receiver{form, spool}.finish(std::move(out.metadata));
   if (!parts) return fail(parts.error().code, shown_web_url(place.server) + ": " + parts.error().message);
   if (parts->filename.empty()) parts->filename = out.filename;
   return parts;
