@@ -1,4 +1,5 @@
 #include "actors/daemon/scheduler.hpp"
+#include "actors/operations/operations.hpp"
 
 #include "actors/config/schedule.hpp"
 #include "actors/daemon/image_upkeep.hpp"
@@ -172,8 +173,13 @@ constexpr warning_kind snapshot_refused{"Scheduled snapshot was refused", schema
 
 void report_snapshot(const agenda_ptr& me, const std::string& project, const std::string& url,
                      const outcome<operation_record>& begun) {
-  begun ? resolve_warning(me->with, snapshot_refused, project, url)
-        : raise_warning(me->with, snapshot_refused, project, url, begun.error().message);
+  if (!begun) return raise_warning(me->with, snapshot_refused, project, url, begun.error().message);
+  auto report = [me, project, url](const outcome<operation_record>& ended) {
+    auto why = ended ? ended->read([](auto op) { return text(op.getError().getMessage()); }) : ended.error().message;
+    why.empty() ? resolve_warning(me->with, snapshot_refused, project, url)
+                : raise_warning(me->with, snapshot_refused, project, url, why);
+  };
+  ask<operation_record>(me->self, me->with.find(role::operations), await_operation{id_of(*begun)}, report);
 }
 
 void request(const agenda_ptr& me, const std::string& instance, is_envelope auto what, bool takes_snapshot = false) {
