@@ -1,3 +1,4 @@
+#include "actors/config/instance_nics.hpp"
 #include "actors/instances/conditions.hpp"
 #include "actors/instances/guest.hpp"
 #include "actors/instances/inside.hpp"
@@ -22,6 +23,7 @@
 #include "actors/projects/project_claims.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
+#include "messages/config_key.hpp"
 #include "messages/move_guard.capnp.h"
 
 #include <caf/event_based_actor.hpp>
@@ -63,6 +65,19 @@ void submit(const instance_ptr& me, const std::shared_ptr<saga>& work, const ope
   ask<operation_record>(me->self, me->with.find(role::operations), begin_saga{work}, begun);
 }
 
+// Tells the networks of the NICs that the next change removes, also of a stopped instance, when that change has ended.
+void release_removed_nics_later(const instance_ptr& me) {
+  auto before = possible_nics(*me);
+  if (before.empty()) return;
+  me->queue.emplace_front([me, before]() mutable {
+    std::erase_if(before, [now = possible_nics(*me)](const nic_facts& nic) {
+      return std::ranges::any_of(now, [&](auto& it) { return it.device == nic.device && it.network == nic.network; });
+    });
+    if (me->spec()) detach_nics(me, before);
+    serve_next(me);
+  });
+}
+
 void begin(const instance_ptr& me, const planner& plan, const operation_promise& promise, bool exclusive) {
   auto work = plan();
   if (auto kept = work ? keep_in_trash(me->with, **work) : outcome<void>{}; !kept) work = tl::unexpected{kept.error()};
@@ -71,6 +86,8 @@ void begin(const instance_ptr& me, const planner& plan, const operation_promise&
     return serve_next(me);
   }
   if (exclusive) me->busy = true;
+  if (exclusive && has_word("instance.update instance.restore instance.refresh", (*work)->kind))
+    release_removed_nics_later(me);
   if (!(*work)->claim) return submit(me, *work, promise, exclusive);
   auto whose = (*work)->claimant.empty() ? me->id() : (*work)->claimant;
   auto granted = [me, work = *work, promise, exclusive, whose](const outcome<void>& yes) {

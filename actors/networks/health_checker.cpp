@@ -2,8 +2,18 @@
 
 #include "actors/networks/networks.hpp"
 #include "actors/records/network_status.hpp"
+#include "actors/records/records.hpp"
 
 namespace troupe {
+namespace {
+
+// Its kernel still accepts connections.
+bool is_frozen_instance(const snapshot& records, const std::string& key) {
+  auto status = load<schema::InstanceStatus>(records, table::statuses, key);
+  return status && status->read([](auto s) { return s.getState() == schema::InstanceStatus::State::FROZEN; });
+}
+
+} // namespace
 
 message<schema::Event> backend_health_event(const network_id& network, const cidr& listen_address,
                                             const std::string& backend, const probed_port& port,
@@ -30,12 +40,17 @@ void health_checker::follow(const std::vector<address_listener>& listeners) {
       for (auto& one : entry.targets) {
         if (!one.has_address()) continue;
         auto key = entry.health_key(one);
-        it->targets.emplace(key, target{{entry.protocol, one.address, entry.target_port(one, 0)},
-                                        one.backend,
-                                        std::string{get(health, key)}});
+        it->targets.emplace(
+            key,
+            target{{entry.protocol, one.address, entry.target_port(one, 0)},
+                   one.backend,
+                   one.instance.find('/') == std::string::npos ? in_project(id_.project, one.instance) : one.instance,
+                   std::string{get(health, key)}});
       }
     auto& running = before[ip_text(listener.address)];
-    auto same_target = [](auto& a, auto& b) { return a.first == b.first && a.second.backend == b.second.backend; };
+    auto same_target = [](auto& a, auto& b) {
+      return a.first == b.first && a.second.backend == b.second.backend && a.second.instance == b.second.instance;
+    };
     bool is_same =
         running && running->settings == it->settings && std::ranges::equal(running->targets, it->targets, same_target);
     balancers_[ip_text(listener.address)] = is_same ? running : it;
@@ -75,6 +90,7 @@ void health_checker::evaluate(const balancer_ptr& it, const std::vector<port_sta
   auto state = states.begin();
   for (auto& [key, one] : it->targets) {
     auto found = *state++;
+    if (is_frozen_instance(with_.db.read(), one.instance)) found = port_state::closed;
     if (found == port_state::unknown) continue;
     std::string status = found == port_state::open ? "online" : "offline";
     one.streak = status == one.status ? 0 : one.streak + 1;

@@ -28,6 +28,7 @@ private:
   struct target {
     probed_port port;
     std::string backend;
+    std::string instance;    // PROJECT/NAME, if the backend names one
     std::string status = {}; // online or offline; empty: unknown
     int streak = 0;          // of results in a row that contradict the status
   };

@@ -21,13 +21,20 @@ bool needs_names(const config_map& config) {
          std::ranges::any_of(config, [](auto& entry) { return entry.first.starts_with("dns.zone."); });
 }
 
+// The network's subnet may have changed since the address was set.
+std::string if_assignable(const network_service& service, const managed_network& network, const std::string& address) {
+  auto good = address.empty() ? outcome<void>{} : service.check_address(network, address);
+  return good || good.error().code != fault::invalid ? address : "";
+}
+
 // A static address replaces the leases of its family.
 std::vector<std::string> addresses_of_host(const network_service& service, const managed_network& network,
                                            const dhcp_host& host,
                                            const std::multimap<std::string, std::string>& leases) {
-  std::set<std::string> out{host.ipv4, host.ipv6, service.derived_address(network, host.hwaddr)};
+  auto ipv4 = if_assignable(service, network, host.ipv4), ipv6 = if_assignable(service, network, host.ipv6);
+  std::set<std::string> out{ipv4, ipv6, service.derived_address(network, host.hwaddr)};
   for (auto [at, end] = leases.equal_range(lower(host.hwaddr)); at != end; ++at)
-    if ((at->second.find(':') == std::string::npos ? host.ipv4 : host.ipv6).empty()) out.insert(at->second);
+    if ((at->second.find(':') == std::string::npos ? ipv4 : ipv6).empty()) out.insert(at->second);
   out.erase("");
   return {out.begin(), out.end()};
 }

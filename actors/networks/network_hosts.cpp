@@ -67,6 +67,25 @@ std::set<std::string> configured_addresses(const snapshot& records, const networ
   return out;
 }
 
+bool has_left_network(const snapshot& records, const network_id& network, const std::string& key, bool or_running) {
+  auto instance = instance_of(records, key), id = id_of_key(records, instance);
+  auto spec = id.empty() ? std::nullopt : load<schema::InstanceSpec>(records, table::instances, id);
+  if (!spec || instance == key) return false;
+  auto is_among = [&, device = key.substr(instance.size() + 1)](const device_map& devices) {
+    return devices.contains(device) &&
+           network_of_nic(records, id.substr(0, id.find('/')), devices.at(device)) == network;
+  };
+  auto status = or_running ? load<schema::InstanceStatus>(records, table::statuses, id) : std::nullopt;
+  if (status && status->read([&](auto s) { return s.getMonitor() > 0 && is_among(to_map(s.getDevices())); }))
+    return false;
+  return !spec->read([&](auto s) { return is_among(expand(records, s).devices); });
+}
+
+std::vector<dhcp_host> network_hosts::forget_nic(const std::string& key) {
+  auto found = all_.extract(key);
+  return found ? std::vector{std::move(found.mapped().host)} : std::vector<dhcp_host>{};
+}
+
 network_hosts::network_hosts(const snapshot& records, std::vector<dhcp_host> found) {
   for (auto& host : found) {
     auto key = host.key;
@@ -150,6 +169,11 @@ std::vector<dhcp_host> network_hosts::forget(const std::string& instance) {
   std::vector<dhcp_host> out;
   auto first = all_.lower_bound(instance + ".");
   while (first != all_.end() && first->first.starts_with(instance + ".")) {
+    // "a.b_c.eth0" is a NIC in the project "a.b", and not one of the instance "a".
+    if (first->second.instance != instance && first->second.instance.find('_', instance.size()) != std::string::npos) {
+      ++first;
+      continue;
+    }
     out.push_back(std::move(first->second.host));
     first = all_.erase(first);
   }

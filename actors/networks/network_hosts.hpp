@@ -30,10 +30,15 @@ public:
   /// The address of that family that is entered for the NIC `key`; empty: none.
   std::string address_of(const std::string& key, int family) const;
   std::string hwaddr_of(const std::string& key) const { return all_.contains(key) ? all_.at(key).host.hwaddr : ""; }
+  std::optional<dhcp_host> find(const std::string& key) const {
+    return all_.contains(key) ? std::optional{all_.at(key).host} : std::nullopt;
+  }
   /// All NICs, each with the key of its instance.
   std::vector<std::pair<std::string, dhcp_host>> all() const;
   /// All cards of an instance (by its key) go.
   std::vector<dhcp_host> forget(const std::string& instance);
+  /// The same for one NIC.
+  std::vector<dhcp_host> forget_nic(const std::string& key);
   /// Whether an instance that runs has a card with this MAC address.
   bool is_up(const snapshot& records, std::string_view hwaddr) const;
 
@@ -51,6 +56,10 @@ private:
 
 /// The static addresses that the instances of this host have on a network, also those that have never started.
 std::set<std::string> configured_addresses(const snapshot& records, const network_id& network);
+
+/// Whether the instance of the NIC `key` exists, and has no such device on the network. `or_running`: a device that it
+/// still runs with counts too.
+bool has_left_network(const snapshot& records, const network_id& network, const std::string& key, bool or_running);
 
 /// The name that an instance has in DNS, so that nobody takes that of another project's instance: what looks like one
 /// (NAME--PROJECT) and is in project default ends in its own project's name, too.

@@ -207,6 +207,69 @@ void attach_to_service(const network_ptr& me, const attach_nic& request, const h
       });
 }
 
+outcome<void> remove_hosts(const driven_network& on, const std::vector<dhcp_host>& gone) {
+  std::vector<std::string> keys;
+  for (auto& host : gone) {
+    static_cast<void>(on.service()->release(on.network, host.hwaddr));
+    keys.push_back(host.key);
+  }
+  return on.service()->change_hosts(on.network, keys, {}).map([](dhcp_notice) {});
+}
+
+// A NIC that has come back meanwhile may have lost its new entry.
+void enter_returned(const network_ptr& me, const std::vector<dhcp_host>& gone, const when_done& then) {
+  std::vector<dhcp_host> returned;
+  for (auto& host : gone)
+    if (auto now = me->hosts ? me->hosts->find(host.key) : std::nullopt) returned.push_back(*now);
+  if (returned.empty() || !me->now) return then({});
+  on_blocking_thread(
+      me->self, me->with,
+      [on = me->now, returned] {
+        return on->service()->change_hosts(on->network, {}, returned).map([](dhcp_notice) {});
+      },
+      then);
+}
+
+/// Releases the addresses and names of NICs that `me->hosts` has just forgotten.
+void release_hosts(const network_ptr& me, const std::vector<dhcp_host>& gone, const when_done& then) {
+  auto removed = [me, gone, then](const outcome<void>& done) {
+    enter_returned(me, gone, [me, done, then](const outcome<void>& entered) {
+      me->served->reload();
+      me->names->publish();
+      then(done ? entered : done);
+    });
+  };
+  on_blocking_thread(
+      me->self, me->with, [on = me->now, gone] { return remove_hosts(*on, gone); }, removed);
+}
+
+void release_departed(const network_ptr& me, const std::vector<dhcp_host>& gone) {
+  release_hosts(me, gone, [me](const outcome<void>& done) {
+    if (!done) log().warn("Network {}: {}", me->id.name, done.error().message);
+  });
+}
+
+// The NIC is detached. It keeps its entry while its instance is only stopped.
+void forget_if_left(const network_ptr& me, const std::string& key) {
+  if (!me->hosts || !me->now || !me->hosts->find(key) || !has_left_network(me->with.db.read(), me->id, key, false))
+    return;
+  release_departed(me, me->hosts->forget_nic(key));
+}
+
+struct stored_hosts {
+  network_hosts present;
+  std::vector<dhcp_host> left; // without a notice, as by a change of a stopped instance's profile
+};
+
+outcome<stored_hosts> read_hosts(const store& db, const driven_network& on) {
+  auto found = TRY(on.service()->hosts(on.network));
+  auto records = db.read();
+  std::vector<dhcp_host> present, left;
+  for (auto& host : found)
+    (has_left_network(records, on.network.id(), host.key, true) ? left : present).push_back(std::move(host));
+  return stored_hosts{{records, std::move(present)}, std::move(left)};
+}
+
 } // namespace
 
 // What is written of its NICs is read once; that also removes what a killed daemon had not written whole.
@@ -215,15 +278,11 @@ void with_hosts(const network_ptr& me, std::function<void()> then) {
   me->when_read.push_back(std::move(then));
   if (me->when_read.size() > 1) return;
   on_blocking_thread(
-      me->self, me->with,
-      [&db = me->with.db, on = me->now]() -> outcome<network_hosts> {
-        auto found = on->service()->hosts(on->network);
-        if (!found) return tl::unexpected{found.error()};
-        return network_hosts{db.read(), std::move(*found)};
-      },
-      [me](outcome<network_hosts> read) {
+      me->self, me->with, [&db = me->with.db, on = me->now] { return read_hosts(db, *on); },
+      [me](outcome<stored_hosts> read) {
         if (!read) log().error("Network {}: {}", me->id.name, read.error().message);
-        if (me->now) me->hosts = read ? std::move(*read) : network_hosts{}; // else it is gone by now
+        if (me->now) me->hosts = read ? std::move(read->present) : network_hosts{}; // else it is gone by now
+        if (me->now && read && !read->left.empty()) release_departed(me, read->left);
         for (auto& next : std::exchange(me->when_read, {})) next();
       });
 }
@@ -244,6 +303,7 @@ void detach(const network_ptr& me, const std::string& key, const when_done& then
     };
     on_blocking_thread(me->self, me->with, work, then);
   });
+  with_hosts(me, [me, key] { forget_if_left(me, key); });
 }
 
 void forget(const network_ptr& me, const forget_host& request, const reply_promise<void>& promise) {
@@ -256,22 +316,7 @@ void forget(const network_ptr& me, const forget_host& request, const reply_promi
     if (--*left == 0) promise.deliver();
   };
   for (auto& host : gone) store_port(me, host.key, std::nullopt, one_done);
-  on_blocking_thread(
-      me->self, me->with,
-      [on = me->now, gone]() -> outcome<void> {
-        std::vector<std::string> keys;
-        for (auto& host : gone) {
-          static_cast<void>(on->service()->release(on->network, host.hwaddr));
-          keys.push_back(host.key);
-        }
-        auto done = on->service()->change_hosts(on->network, keys, {});
-        return done ? outcome<void>{} : tl::unexpected{done.error()};
-      },
-      [me, one_done](const outcome<void>& done) {
-        me->served->reload();
-        me->names->publish();
-        one_done(done);
-      });
+  release_hosts(me, gone, one_done);
 }
 
 } // namespace troupe

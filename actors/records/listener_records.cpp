@@ -9,20 +9,37 @@
 namespace troupe {
 namespace {
 
-using addresses_by_instance = std::map<std::string, std::vector<cidr>>; // by PROJECT/NAME
+using addresses_by_device = std::map<std::string, std::vector<cidr>>;
+using addresses_by_instance = std::map<std::string, addresses_by_device>; // by PROJECT/NAME
+
+// By the interfaces' names in the guest, so that a NIC that is added later, as eth1, takes no traffic from eth0.
+std::optional<cidr> first_address(const snapshot& records, const std::string& instance, const addresses_by_device& nics,
+                                  int family) {
+  auto spec = nics.size() > 1 ? load<schema::InstanceSpec>(records, table::instances, instance) : std::nullopt;
+  auto effective = spec ? spec->read([&](auto s) { return expand(records, s); }) : expansion{};
+  std::multimap<std::string, cidr> by_name;
+  for (const auto& [device, addresses] : nics) {
+    std::string name{
+        get(effective.devices[device], "name", get(effective.config, "volatile." + device + ".name", device))};
+    for (const auto& address : addresses)
+      if (address.family == family) by_name.emplace(name, address);
+  }
+  return by_name.empty() ? std::nullopt : std::optional{by_name.begin()->second};
+}
 
 addresses_by_instance addresses_on(const snapshot& records, const network_id& id, member_id listening) {
   addresses_by_instance out;
   for (const auto& [nic, port] : ports_of(records, id))
-    std::ranges::copy(port.addresses, std::back_inserter(out[instance_of_nic(nic)]));
+    out[instance_of_nic(nic)][nic.substr(instance_of_nic(nic).size() + 1)] = port.addresses;
   auto add_of = [&](member_id member) {
-    auto add = [&](const std::string&, std::string_view bytes) {
+    auto add = [&](const std::string& nic, std::string_view bytes) {
       message<schema::NetworkName>::from_bytes(bytes).read([&](schema::NetworkName::Reader name) {
         auto key = in_project(view(name.getProject()), view(name.getInstance()));
         auto spec = load<schema::InstanceSpec>(records, table::instances, key); // a lost member's report is stale
         if (!spec || spec->read([](auto s) { return member_at(view(s.getLocation())); }) != member) return;
+        auto device = nic.substr(instance_key(view(name.getProject()), view(name.getInstance())).size() + 1);
         for (auto text : name.getAddresses())
-          if (auto address = parse_ip(view(text))) out[key].push_back(*address);
+          if (auto address = parse_ip(view(text))) out[key][device].push_back(*address);
       });
     };
     member == own_number(records) ? each_own_status(records, id, status_kind::name, add)
@@ -59,10 +76,8 @@ void resolve_targets(const snapshot& records, const network_id& id, uint32_t mem
   for (auto& listener : listeners)
     listener.resolve([&](const std::string& instance) -> std::optional<cidr> {
       if (!known) known = addresses_on(records, id, member);
-      for (const auto& address :
-           (*known)[instance.find('/') == std::string::npos ? in_project(id.project, instance) : instance])
-        if (address.family == listener.address.family) return address;
-      return std::nullopt;
+      auto key = instance.find('/') == std::string::npos ? in_project(id.project, instance) : instance;
+      return first_address(records, key, (*known)[key], listener.address.family);
     });
 }
 

@@ -1,5 +1,6 @@
 """Tenants on bridges: imposed rules, the targets of forwards, and isolated bridges."""
 
+import re
 import unittest
 
 from network_e2e import OUTSIDE, SILENCE_SECONDS, Guest, NetworkTest, Responder, restricted_client
@@ -7,6 +8,7 @@ from network_peers import resolve
 from network_promises import KINDS, send_all_icmp_errors
 from network_provider import ProviderRules
 from ovn_e2e import Project
+from troupe_e2e import eventually
 
 LISTEN = "198.51.100.1"
 
@@ -49,6 +51,59 @@ class Bridge(ProviderRules, NetworkTest):
         self.await_reply(self.host, LISTEN, 80, "web")
         self.assertIn(LISTEN, self.daemon.outcome("DELETE", f"{self.project_url}?force=true")[1])
         self.assertEqual(len(self.project.get("/1.0/instances")), 1)
+
+
+class NamedTargets(NetworkTest):
+    def target(self):
+        text = self.daemon.troupe("network", "acl", "explain", self.bridge, OUTSIDE, LISTEN, "tcp", "80").stdout
+        return "".join(re.findall(r"forwarded to ([\d.]+\d)", text))
+
+    def await_target(self, address):
+        eventually(lambda: self.target() == address, f"the target {address}")
+
+    def static_leases(self):
+        return {one["address"] for one in self.daemon.get(f"/1.0/networks/{self.bridge}/leases") if one["type"] == "static"}
+
+    def test_a_target_is_the_first_nic_that_still_exists(self):
+        web = self.enterContext(Guest(self.daemon, "web"))
+        self.create("forward", names=[self.bridge, LISTEN], settings=[f"target_address={web.name}"])
+        self.await_target(web.address)
+        for last, is_running in ((60, True), (61, False)):
+            second = f"{self.subnet}.{last}"
+            self.daemon.troupe("config", "device", "add", web.name, "db", "nic", f"network={self.bridge}", "name=eth1", f"ipv4.address={second}")
+            eventually(lambda: second in self.static_leases(), "its entry")
+            self.assertEqual(self.target(), web.address)
+            if not is_running:
+                self.daemon.turn("stop", web.name, force=True)
+                self.assertIn(second, self.static_leases())
+            self.daemon.troupe("config", "device", "remove", web.name, "db")
+            eventually(lambda: second not in self.static_leases(), "the end of its entry")
+
+    def test_an_address_of_a_former_subnet_is_no_target(self):
+        self.create(names=["moved"], settings=["ipv4.address=10.8.0.1/24", "ipv6.address=none"])
+        self.bridge, name = "moved", self.daemon.name("old")
+        self.daemon.must("POST", "/1.0/instances", Project(self.daemon).instance("old", "moved", {"ipv4.address": "10.8.0.20"}, start=True))
+        self.addCleanup(self.daemon.delete, name)
+        self.create("forward", names=["moved", LISTEN], settings=[f"target_address={name}"])
+        self.await_target("10.8.0.20")
+        self.daemon.must("PATCH", "/1.0/networks/moved", {"config": {"ipv4.address": "10.8.1.1/24"}})
+        self.daemon.turn("restart", name, force=True)
+        eventually(lambda: self.target().startswith("10.8.1."), "the dynamic address")
+
+    def test_a_frozen_backend_is_offline(self):
+        def await_status(status):
+            eventually(lambda: status in str(self.daemon.get(f"/1.0/networks/{self.bridge}/load-balancers/{LISTEN}/state")), status)
+
+        web = self.enterContext(Guest(self.daemon, "frozen"))
+        self.enterContext(Responder(web, "web", 80))
+        body = {"listen_address": LISTEN, "config": {"healthcheck": "true", "healthcheck.interval": "1"}, "backends": [{"name": "b", "target_address": web.name}],
+                "ports": [{"protocol": "tcp", "listen_port": "80", "target_backend": ["b"]}]}
+        self.daemon.must("POST", f"/1.0/networks/{self.bridge}/load-balancers", body)
+        self.addCleanup(self.daemon.must, "DELETE", f"/1.0/networks/{self.bridge}/load-balancers/{LISTEN}")
+        await_status("online")
+        for action, status in (("freeze", "offline"), ("unfreeze", "online")):
+            self.daemon.turn(action, web.name)
+            await_status(status)
 
 
 class Isolation(NetworkTest):
