@@ -1,6 +1,7 @@
 #include "actors/networks/dependent_kinds.hpp"
 #include "actors/networks/ovn_steps.hpp"
 #include "actors/networks/ovn_validation.hpp"
+#include "actors/records/ended_peers.hpp"
 #include "actors/records/names.hpp"
 #include "messages/json.hpp"
 
@@ -37,7 +38,7 @@ outcome<batch> admit_peer(const snapshot& now, const network_id& id, const netwo
   if (!network) return fail(fault::unsupported, "Only OVN networks have peers");
   if (accepts_peer(now, id, target))
     return fail(fault::already_exists, "The network already has a peer with that target");
-  if (peer_targets(now, id).size() >= peers_max)
+  if (keys_of(now, network_tables().peers, id.key() + '/').size() >= peers_max)
     return fail(fault::too_large, "A network can have at most " + std::to_string(peers_max) + " peers");
   if (auto other = accepts_peer(now, target, id) ? ovn_network(now, target) : std::nullopt) {
     TRY(check_peer_subnets(now, *network, *other));
@@ -63,12 +64,14 @@ outcome<void> apply_peer_change(resource_change& change) {
   auto id = network_id::of_key(change.id.key());
   auto target = target_of_peer(change.creates() ? change.after.asReader() : change.before);
   if (change.creates()) change.plan.admit = [id, target](const snapshot& now) { return admit_peer(now, id, target); };
+  change.plan.commit.writes.push_back(erase(table::counters, ended_peer_key(change.id.key())));
   add_opposite_event(change, id, target);
   add_ovn_steps(change.plan, accepts_peer(change.records, target, id) ? std::vector{id, target} : std::vector{id});
   return {};
 }
 
 const char* peer_status(const resource_view& view) {
+  if (has_peer_ended(view.records, view.id.key())) return "Errored";
   return accepts_peer(view.records, target_of_peer(view.spec), network_id::of_key(view.id.key())) ? "Created"
                                                                                                   : "Pending";
 }

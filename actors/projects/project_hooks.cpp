@@ -6,6 +6,7 @@
 #include "actors/projects/project_limits.hpp"
 #include "actors/records/bucket_records.hpp"
 #include "actors/records/cluster_features.hpp"
+#include "actors/records/ended_peers.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/image_records.hpp"
 #include "actors/records/listener_records.hpp"
@@ -231,8 +232,11 @@ outcome<void> vacate_name(resource_change& change) {
     TRY(check_not_targeted(now, name));
     if (now.get(table::config, "users.template") == name)
       return fail(fault::in_use, "The project is the template of the users' projects (users.template)");
-    if (is_empty(now, name)) return changed_rules(now, name);
-    return fail(fault::in_use, std::string{"Only empty projects can be "} + (removes ? "removed" : "renamed"));
+    if (!is_empty(now, name))
+      return fail(fault::in_use, std::string{"Only empty projects can be "} + (removes ? "removed" : "renamed"));
+    batch out = changed_rules(now, name);
+    end_peers_to(out, now, name);
+    return out;
   };
   erase_all(commit, change.records, table::documents, change.name() + '/');
   erase_all(commit, change.records, table::counters, declared_secret_key(change.name()));

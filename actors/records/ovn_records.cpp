@@ -1,5 +1,6 @@
 #include "actors/records/ovn_records.hpp"
 
+#include "actors/records/ended_peers.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
 #include "runtime/base/text.hpp"
@@ -122,7 +123,8 @@ std::vector<managed_network> networks_with_uplink(const snapshot& records, std::
 
 std::map<std::string, network_id> peer_targets(const snapshot& records, const network_id& network) {
   std::map<std::string, network_id> out;
-  records.scan(network_tables().peers, network.key() + '/', [&](std::string_view, std::string_view bytes) {
+  records.scan(network_tables().peers, network.key() + '/', [&](std::string_view key, std::string_view bytes) {
+    if (has_peer_ended(records, key)) return true;
     message<schema::NetworkPeer>::from_bytes(bytes).read([&](schema::NetworkPeer::Reader peer) {
       out.emplace(text(peer.getName()), network_id{text(peer.getTargetProject()), text(peer.getTargetNetwork())});
     });

@@ -4,7 +4,7 @@ import unittest
 
 from network_promises import ALLOW, rule
 from network_provider import ProviderRules
-from ovn_e2e import GATEWAY, OvnTest
+from ovn_e2e import GATEWAY, OvnTest, Project
 
 LISTEN = "198.51.100.1"
 
@@ -31,6 +31,27 @@ class Ovn(ProviderRules, OvnTest):
         self.impose(subnets="UPLINK:198.51.100.0/26", access="net")
         self.project.must("DELETE", "/1.0/networks/net")
         self.impose(uplinks="", subnets="", access="other")
+
+    def test_a_new_project_does_not_inherit_a_peer(self):
+        def join():
+            self.daemon.must("POST", "/1.0/projects", {"name": "former", "config": {"features.networks": "true"}})
+            other.network("net", "10.2.0.1/24", network="UPLINK")
+            other.must("POST", "/1.0/networks/net/peers", {"name": "p", "target_project": self.project.name, "target_network": "net"})
+
+        def statuses():
+            return [side.get("/1.0/networks/net/peers/p")["status"] for side in (self.project, other)]
+
+        other, consent = Project(self.daemon, "former"), {"name": "p", "target_project": "former", "target_network": "net"}
+        self.project.must("POST", "/1.0/networks/net/peers", consent)
+        self.addCleanup(self.daemon.must, "DELETE", "/1.0/projects/former?force=true")
+        join()
+        self.assertEqual(statuses(), ["Created", "Created"])
+        self.daemon.must("DELETE", "/1.0/projects/former?force=true")
+        join()
+        self.assertEqual(statuses(), ["Errored", "Pending"])
+        self.project.must("DELETE", "/1.0/networks/net/peers/p")
+        self.project.must("POST", "/1.0/networks/net/peers", consent)
+        self.assertEqual(statuses(), ["Created", "Created"])
 
     def test_the_broadcast_address_is_no_target(self):
         self.assertIn("broadcast", self.project.error("POST", "/1.0/networks/net/forwards", {"listen_address": LISTEN, "config": {"target_address": "10.1.0.255"}}))
