@@ -87,6 +87,17 @@ struct restore_target {
   }
 };
 
+// A tenant may have got the name of the backup's project since. On another server, every project has another ID.
+outcome<void> check_same_tenant(const job_run& run, const stored_index& index) {
+  auto records = run.context.records();
+  if (index.word("server_id") != owner_of_backups(run).server ||
+      index.word("project_id") == id_of_record(records, {table::projects, index.project}).id ||
+      !is_true(get(project_config(records, index.project), "restricted")))
+    return {};
+  return fail(fault::wrong_state, "The backup is of a former project \"" + index.project +
+                                      "\"; name the project to restore it in (--target-project)");
+}
+
 outcome<restore_target> target_of_restore(const job_run& run, const stored_index& index,
                                           const restore_options& wanted) {
   auto records = run.context.records();
@@ -366,6 +377,7 @@ outcome<void> restore_stored(job_run& run, const std::string& id, const message<
   auto index = TRY(read_stored_index(run, id));
   auto wanted = as.read(restore_options::of);
   TRY(wanted.check(index.type));
+  if (index.type != "server" && !wanted.in_place && wanted.project.empty()) TRY(check_same_tenant(run, index));
   if (!wanted.configuration.empty()) TRY(check_own_backup(run, wanted.configuration));
   return index.type == "server" ? restore_configuration(run, id) : backup_restorer{run, wanted}.restore(index);
 }

@@ -30,7 +30,7 @@ struct backup_source {
   std::vector<copied_machine> writers = {}; // the running instances that are held during the copy
   std::string entity, event_kind, event_entity, url;
   std::string subject = {};
-  bool has_hooks = false;
+  bool has_hooks = false, skips_hooks = false;
 };
 
 std::string digests_directory(const job_run& run) { return backup_cache_of(run.with) + '/' + run.job.name + "/disks"; }
@@ -71,8 +71,10 @@ outcome<backup_source> source_of_instance(const snapshot& records, const std::st
         index_line("idmap_base", std::to_string(is.getIdmapBase())) +
         index_line("idmap_size", std::to_string(is.getIdmapSize()));
     if (auto writer = TRY(find_copied(records, is))) out.writers.push_back(*writer);
-    out.has_hooks = !out.writers.empty() && (effective.config.contains("backups.hook.before") ||
-                                             effective.config.contains("backups.hook.after"));
+    bool names_hooks =
+        effective.config.contains("backups.hook.before") || effective.config.contains("backups.hook.after");
+    out.has_hooks = names_hooks && !out.writers.empty();
+    out.skips_hooks = names_hooks && out.writers.empty();
     for (auto& [device, options] : effective.devices)
       if (is_vm && !out.writers.empty() && is_root(options)) out.order.running = {instance_key(project, name), device};
     return out;
@@ -146,7 +148,8 @@ outcome<backup_source> await_source(const job_run& run, const record_key& of) {
   auto owner = owner_of_backups(run);
   order.repository = repository_of(run);
   std::tie(order.of.host, order.of.job, order.of.server) = std::tie(owner.host, owner.job, owner.server);
-  order.index += index_line("resource_id", order.of.id) + index_line("excluded", joined(order.excluded, ", "));
+  order.index += index_line("resource_id", order.of.id) + index_line("excluded", joined(order.excluded, ", ")) +
+                 index_line("project_id", order.of.project_id) + index_line("server_id", order.of.server);
   order.digests = digests_directory(run) + '/' + sha256_hex(of.second);
   return source;
 }
@@ -321,6 +324,7 @@ private:
       parts.push_back(std::to_string((*added + 1023) / 1024) + " KiB added");
     if (&source != &sources_.front()) parts.push_back("with " + sources_.front().order.of.name);
     if (source.has_hooks) parts.emplace_back("with hooks");
+    if (source.skips_hooks) parts.emplace_back("no hook ran, as it is stopped or frozen");
     if (source.copy.empty()) parts.emplace_back("read in place, as the pool has no space for a copy");
     if (!source.order.excluded.empty()) parts.push_back("without " + joined(source.order.excluded, ", "));
     return joined(parts, "; ");

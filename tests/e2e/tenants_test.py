@@ -270,6 +270,10 @@ class Tenants(RolesTest):
             self.assertEqual(stranger.call("GET", backups)["metadata"], [])
             self.assertEqual(stranger.error("GET", f"{backup}/files?path=/root/file"), "Backup not found")
             self.assertEqual(stranger.error("POST", f"{backup}/restore", {"project": stranger.name}), "Backup not found")
+        self.assertIn("former project", self.daemon.outcome("POST", f"/1.0/{backup}/restore", {})[1])  # also for an administrator
+        self.assertEqual(stranger.call("GET", "instances")["metadata"], [])
+        self.must("POST", f"/1.0/{backup}/restore", {"project": stranger.name})
+        self.assertEqual(stranger.call("GET", f"instances/{name}/files?path=/root/file"), b"orders")
 
     def test_a_deleted_tenant_takes_only_its_own_clients_along(self):
         shop, other = Tenant(self, "leaving"), Tenant(self, "other")
