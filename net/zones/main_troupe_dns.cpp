@@ -9,6 +9,7 @@
 #include "net/zones/helper/zone_server.hpp"
 #include "runtime/base/text.hpp"
 
+#include <algorithm>
 #include <csignal>
 #include <fstream>
 #include <grp.h>
@@ -35,7 +36,10 @@ bool keeps_numbers(const ldns_rr* record, const std::string& line) {
     auto typed = parse_number<int64_t>(word.substr(word.starts_with('+') ? 1 : 0));
     if (!typed || *typed >> (type == LDNS_RDF_TYPE_INT8 ? 8 : 16) != 0) return false;
   }
-  return true;
+  bool has_parameters = ldns_rr_get_type(record) == LDNS_RR_TYPE_SVCB || ldns_rr_get_type(record) == LDNS_RR_TYPE_HTTPS;
+  return !has_parameters || std::ranges::none_of(words, [](std::string_view word) {
+    return word.starts_with("port=") && parse_number<uint64_t>(word.substr(5)) > UINT16_MAX;
+  });
 }
 
 int check_records() {

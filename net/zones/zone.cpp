@@ -41,8 +41,9 @@ constexpr config_key zone_rows[] = {
 };
 
 // Without quotes, a semicolon would start a comment and a space another string.
-std::string quoted_strings(std::string_view text) {
-  std::string out;
+std::string quoted_strings(std::string_view typed) {
+  std::string out, text{typed};
+  for (auto at = text.find("\\;"); at != text.npos; at = text.find("\\;", at)) text.erase(at, 1); // as in zone files
   for (size_t at = 0; at < text.size(); at += txt_string_max) {
     out += at == 0 ? "\"" : " \"";
     for (char c : text.substr(at, txt_string_max)) out.append(c == '"' || c == '\\' ? "\\" : "") += c;

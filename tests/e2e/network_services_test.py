@@ -75,11 +75,11 @@ class ServicesTest(NetworkTest):
         for number, (kind, value, served) in enumerate((
                 ("MX", "10 mail", f"10 mail.{ZONE}."), ("CNAME", "@", f"{ZONE}."), ("SRV", "0 5 65535 sip", f"0 5 65535 sip.{ZONE}."),
                 ("MX", "10 mail.example.org", "10 mail.example.org."), ("CNAME", "example.org.", "example.org."), ("MX", "0 .", "0 ."), ("TXT", "mail", '"mail"'),
-                ("TXT", '("a" "b")', '"a" "b"'), ("CAA", "0 issue example.org", '0 issue "example.org"'))):
+                ("TXT", r"v=DKIM1\; k=rsa", '"v=DKIM1; k=rsa"'), ("TXT", '("a" "b")', '"a" "b"'), ("CAA", "0 issue example.org", '0 issue "example.org"'))):
             self.daemon.must("POST", url, {"name": f"r{number}", "entries": [{"type": kind, "value": value, "ttl": 60}]})
             wanted.add(f"r{number}.{ZONE}. 60 IN {kind} {served}")
         eventually(lambda: wanted <= {" ".join(line.split()) for line in self.transfer().splitlines()}, f"the records {wanted}", 30)
-        for kind, value in (("MX", "65536 mail"), ("MX", "-1 mail"), ("MX", f"{2 ** 64} mail"), ("SRV", "0 5 70000 sip"), ("CAA", '256 issue "example.org"')):
+        for kind, value in (("MX", "65536 mail"), ("MX", "-1 mail"), ("MX", f"{2 ** 64} mail"), ("SRV", "0 5 70000 sip"), ("HTTPS", "1 . port=70000"), ("CAA", '256 issue "example.org"')):
             with self.subTest(value):
                 self.assertIn("out of range", self.daemon.outcome("PUT", f"{url}/r0", {"entries": [{"type": kind, "value": value}]})[1])
 
