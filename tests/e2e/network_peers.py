@@ -41,6 +41,7 @@ def bgp_peer(namespace, neighbor, password="", family="ipv4"):
     """Yields a function that returns {prefix: next hop} of the received routes."""
     def routes():
         found = json.loads(namespace.run("gobgp", "-u", "127.0.0.1", "-j", "global", "rib", "-a", family, check=False).stdout or "{}")
+        found.pop("error", None)  # until gobgpd listens
         return {prefix: next(each["nexthop"] for each in paths[0]["attrs"] if "nexthop" in each) for prefix, paths in found.items()}
 
     with tempfile.NamedTemporaryFile("w", suffix=".toml") as config:
