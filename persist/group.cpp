@@ -1,6 +1,7 @@
 #include "persist/group.hpp"
 
 #include "persist/event_log.hpp"
+#include "persist/index_upkeep.hpp"
 #include "persist/keys.hpp"
 #include "persist/origins.hpp"
 
@@ -86,7 +87,7 @@ std::vector<outcome<committed>> group::run() {
   return std::move(results_);
 }
 
-std::optional<std::string_view> group::find(table where, const std::string& key) {
+std::optional<std::string_view> group::find(table where, std::string_view key) {
   if (const memtable::entry* recent = next_.recent.find(where, key)) return recent->value;
   scope in = row_of(where).where;
   auto& view = views_[static_cast<size_t>(in)];
@@ -125,6 +126,12 @@ void group::put(table where, std::string key, std::optional<std::string> value) 
   record_.writes.push_back({where, std::move(key), std::move(value)});
 }
 
+void group::update_index(const write& change) {
+  if (!state_.index) return;
+  for (write& w : index_writes(*state_.index, change, std::bind_front(&group::find, this)))
+    next_.recent.put(w.where, {std::move(w.key), std::move(w.value), next_.index}, base_);
+}
+
 void group::apply(size_t number) {
   const batch& b = batches_[number];
   if (!holds(b)) {
@@ -132,7 +139,10 @@ void group::apply(size_t number) {
     return;
   }
   committed done{++next_.index, {}};
-  for (const write& w : b.writes) put(w.where, w.key, w.value);
+  for (const write& w : b.writes) {
+    update_index(w);
+    put(w.where, w.key, w.value);
+  }
   for (const auto& given : b.events) {
     auto event = count(given);
     if (!event) continue;

@@ -17,10 +17,11 @@ public:
 
 private:
   void apply(size_t number);
-  std::optional<std::string_view> find(table where, const std::string& key);
+  std::optional<std::string_view> find(table where, std::string_view key);
   std::optional<message<schema::Event>> count(const message<schema::Event>& event);
   bool holds(const batch& b);
   void put(table where, std::string key, std::optional<std::string> value);
+  void update_index(const write& change);
   outcome<void> log();
   void fail_all(const error& why);
 

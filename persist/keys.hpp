@@ -14,6 +14,7 @@ inline constexpr std::string_view position_key =
     "store/position";                                          // local: last checkpoint's index, last event's number
 inline constexpr std::string_view epoch_key = "store/epoch";   // local: of the event log
 inline constexpr std::string_view member_key = "store/member"; // local: whose event log it is
+inline constexpr std::string_view stamp_key = "store/stamp";   // local: see store_state::index_stamp
 std::string epoch_key_of(const std::string& member);           // cluster: the last epoch this member used
 
 /// Big-endian, so that byte order is number order.

@@ -1,6 +1,7 @@
 #include "persist/open.hpp"
 
 #include "messages/config_map.hpp"
+#include "persist/index_upkeep.hpp"
 #include "persist/keys.hpp"
 #include "persist/log_record.hpp"
 #include "persist/migrations.hpp"
@@ -187,6 +188,16 @@ outcome<void> open_state(store_state& state, const std::string& directory, const
   if (ok) ok = migrate(*state.cluster, *state.local, *due);
   if (ok && ::fsync(state.lock.get()) != 0) return fail_errno(errno, "Cannot sync " + folder);
   return ok;
+}
+
+void open_index(store_state& state, const index_definition& index, const snapshot& records) {
+  version next = *state.newest();
+  if (records.get(table::meta, stamp_key) != state.index_stamp(index, next.index)) {
+    for (write& w : index_corrections(index, records))
+      next.recent.put(w.where, {std::move(w.key), std::move(w.value), next.index}, 0);
+    state.publish(std::move(next));
+  }
+  state.index = &index;
 }
 
 } // namespace troupe

@@ -3,6 +3,7 @@
 #include "persist/checkpointer.hpp"
 #include "persist/event_log.hpp"
 #include "persist/group.hpp"
+#include "persist/index_upkeep.hpp"
 #include "persist/keys.hpp"
 #include "persist/open.hpp"
 
@@ -33,8 +34,14 @@ struct snapshot::data {
   std::shared_ptr<const version> newest;
   read_txn local;
   read_txn cluster;
+  const index_definition* index;
 
   const read_txn& of(table where) const { return row_of(where).where == scope::cluster ? cluster : local; }
+
+  std::optional<std::string_view> get(const version& on_top, table where, std::string_view key) const {
+    if (const memtable::entry* recent = on_top.recent.find(where, key)) return recent->value;
+    return reading([&] { return of(where).get(where, key); });
+  }
 };
 
 namespace {
@@ -47,8 +54,7 @@ snapshot::~snapshot() { open_snapshots -= data_ ? 1 : 0; }
 int snapshot::open_count() { return open_snapshots; }
 
 std::optional<std::string_view> snapshot::get(table where, std::string_view key) const {
-  if (const memtable::entry* recent = data_->newest->recent.find(where, key)) return recent->value;
-  return reading([&] { return data_->of(where).get(where, key); });
+  return data_->get(*data_->newest, where, key);
 }
 
 void snapshot::scan(table where, std::string_view prefix, const visitor& visit) const {
@@ -77,7 +83,13 @@ void snapshot::scan_from(table where, std::string_view from, const visitor& visi
 void snapshot::add(std::span<const write> more) {
   version next = *data_->newest;
   uint64_t shown = next.index++;
-  for (const write& w : more) next.recent.put(w.where, {w.key, w.value, next.index}, shown);
+  auto put = [&](const write& w) { next.recent.put(w.where, {w.key, w.value, next.index}, shown); };
+  auto before = [&](table where, std::string_view key) { return data_->get(next, where, key); };
+  for (const write& w : more) {
+    if (data_->index)
+      for (const write& derived : index_writes(*data_->index, w, before)) put(derived);
+    put(w);
+  }
   data_->newest = std::make_shared<const version>(std::move(next));
 }
 
@@ -93,10 +105,15 @@ store::~store() {
 outcome<std::unique_ptr<store>> store::open(const std::string& directory, const std::string& member,
                                             const store_options& options) {
   auto state = std::make_unique<data>();
-  if (auto opened = open_state(*state, directory, member, options); !opened) return tl::unexpected{opened.error()};
-  state->in_background.emplace(*state, options.checkpoint_after);
-  if (state->newest()->index != state->newest()->checkpointed) state->in_background->notify(false);
-  return std::unique_ptr<store>{new store{std::move(state)}};
+  if (auto done = open_state(*state, directory, member, options); !done) return tl::unexpected{done.error()};
+  std::unique_ptr<store> opened{new store{std::move(state)}};
+  auto& held = *opened->data_;
+  if (options.index)
+    if (auto indexed = guarded([&] { open_index(held, *options.index, opened->read()); }); !indexed)
+      return tl::unexpected{indexed.error()};
+  held.in_background.emplace(held, options.checkpoint_after);
+  if (held.newest()->is_ahead_of_lmdb()) held.in_background->notify(false);
+  return opened;
 }
 
 snapshot store::read() const {
@@ -104,7 +121,7 @@ snapshot store::read() const {
     // Under the lock, so that no checkpoint takes anything from the one side that the other does not show yet.
     std::lock_guard guard{data_->publishing};
     return snapshot{std::unique_ptr<snapshot::data>{
-        new snapshot::data{data_->current, read_txn{*data_->local}, read_txn{*data_->cluster}}}};
+        new snapshot::data{data_->current, read_txn{*data_->local}, read_txn{*data_->cluster}, data_->index}}};
   });
 }
 

@@ -72,6 +72,7 @@ enum class table : uint8_t {
   subscriptions,
   warnings,
   network_status, // PROJECT/NETWORK/WHAT/KEY: see actors/records/network_status.hpp
+  index,          // derived from other tables: see index.hpp
   meta,           // single facts of this member
 };
 
@@ -98,7 +99,7 @@ struct renaming {
   std::string from, to;
 };
 
-/// Keys are 1 to 511 bytes. `events`, `history` and the keys of `meta` that begin with "store/" are the
+/// Keys are 1 to 511 bytes. `events`, `history`, `index` and the keys of `meta` that begin with "store/" are the
 /// store's own: a batch that writes them is fault::invalid. It may replace an event that one of its conditions names.
 ///
 /// One atomic change and the events that tell of it. Sequence number, epoch, member and (if 0) time of the events are
@@ -148,12 +149,14 @@ private:
   std::unique_ptr<data> data_;
 };
 
-struct format_history; // migrations.hpp
+struct format_history;   // migrations.hpp
+struct index_definition; // index.hpp
 
 struct store_options {
   size_t map_bytes = size_t{4} << 30;               // of each map at first: address space only; doubled when full
   const format_history* formats = nullptr;          // null: this daemon's own
   std::chrono::milliseconds checkpoint_after{1000}; // the first commit that is in the log only
+  const index_definition* index = nullptr;          // it must outlive the store
 };
 
 /// The database of a daemon: two LMDB environments and the write-ahead log before them. `commit` and `trim_events` are

@@ -15,6 +15,16 @@ bool touches(const memtable& recent, scope where) {
 
 } // namespace
 
+// Corrections of the index belong to no commit.
+bool version::is_ahead_of_lmdb() const { return index != checkpointed || !recent.empty(table::index); }
+
+std::string store_state::index_stamp(const index_definition& definition, uint64_t commit) const {
+  read_txn replicated{*cluster};
+  auto out = encode_number(commit);
+  for (auto key : {identity_key, format_key, index_key}) out += replicated.get(table::meta, key).value_or("");
+  return out + definition.version;
+}
+
 std::shared_ptr<const version> store_state::newest() const {
   std::lock_guard guard{publishing};
   return current;
@@ -44,6 +54,7 @@ void store_state::write_part(scope where, const version& from) {
       txn.put(table::meta, index_key, encode_number(from.index));
     else
       txn.put(table::meta, position_key, encode_number(from.index) + encode_number(from.last_seq));
+    if (where == scope::local) txn.put(table::meta, stamp_key, index ? index_stamp(*index, from.index) : "");
     txn.commit();
   });
 }
@@ -51,7 +62,7 @@ void store_state::write_part(scope where, const version& from) {
 outcome<void> store_state::checkpoint() {
   std::lock_guard writer{writing_lmdb};
   auto from = newest();
-  if (from->index == from->checkpointed) return {};
+  if (!from->is_ahead_of_lmdb()) return {};
   auto done = guarded([&] {
     // The next start reads the log from local.mdb's position on, so that comes last.
     if (touches(from->recent, scope::cluster)) write_part(scope::cluster, *from);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "messages/unique_fd.hpp"
+#include "persist/index.hpp"
 #include "persist/memtable.hpp"
 #include "persist/transaction.hpp"
 #include "persist/write_ahead_log.hpp"
@@ -16,6 +17,9 @@ struct version {
   uint64_t index = 0;        // of the last commit
   uint64_t last_seq = 0;     // of the last event
   uint64_t checkpointed = 0; // commits up to this index are in LMDB and no longer in `recent`
+
+  /// Whether a checkpoint has anything to write.
+  bool is_ahead_of_lmdb() const;
 };
 
 /// What the parts of the store share. The writer's thread changes `log` and publishes versions; the checkpoint, on
@@ -30,6 +34,8 @@ struct store_state {
   uint32_t origin = 0; // of this member's events; the writer's
   std::string origin_name;
   std::atomic<uint64_t> first_seq = 1;
+
+  const index_definition* index = nullptr; // set once the index agrees with the records
 
   write_ahead_log log;
 
@@ -48,6 +54,10 @@ struct store_state {
 
   /// A version's part of one environment, and how far it has come with it. Throws lmdb_failure.
   void write_part(scope where, const version& from);
+
+  /// Names the state of both files that the index of this definition belongs to, for local.mdb at that commit. A
+  /// checkpoint stores it. Throws lmdb_failure.
+  std::string index_stamp(const index_definition& definition, uint64_t commit) const;
 
   environment& of(scope where) { return where == scope::cluster ? *cluster : *local; }
 };

@@ -60,6 +60,7 @@ constexpr table_row rows[] = {
     {table::subscriptions, "subscriptions", scope::local, true},
     {table::warnings, "warnings", scope::local, true},
     {table::network_status, "network_status", scope::local, true},
+    {table::index, "index", scope::local, false},
     {table::meta, "meta", scope::local, true},
 };
 
