@@ -15,6 +15,7 @@
 #include "actors/networks/host_watch.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/storage/server_files.hpp"
+#include "actors/store/database.hpp"
 #include "backends/host/subordinate_ids.hpp"
 #include "backends/image/image_store.hpp"
 #include "backends/instance/lxc/lxc_driver.hpp"
@@ -163,7 +164,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   if (config.clear_host && !std::filesystem::exists(dir->database + "/cluster.mdb"))
     return clear_host_by_traces(*dir, *containers, *machines);
   auto lost = look_for_losses(dir->database);
-  auto db = store::open(dir->path, host_name());
+  auto db = open_database(dir->path, host_name());
   if (!db && config.clear_host) {
     log().error("{}", db.error().message);
     return clear_host_by_traces(*dir, *containers, *machines);

@@ -1,6 +1,6 @@
 #include "actors/archives/labels.hpp"
 #include "actors/messaging/pool_drivers.hpp"
-#include "actors/records/missing_profiles.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/records/records.hpp"
 #include "actors/records/trash_records.hpp"
@@ -21,7 +21,6 @@ struct labels_data {
   services& with;
   caf::event_based_actor* self;
   keys due, failed = {};
-  keys known = {};       // the profiles and networks that exist
   std::string told = {}; // why
   bool writing = false;
 };
@@ -37,20 +36,17 @@ void add_all(keys& out, const snapshot& records, table where, const std::string&
   });
 }
 
-// Labels of instances say what is in their profiles and projects.
+// Labels of instances say what is in their profiles, networks and projects.
 void add_users(keys& out, const snapshot& records, const record_key& of) {
-  auto slash = of.second.find('/');
-  auto home = of.second.substr(0, slash), profile = slash == of.second.npos ? "" : of.second.substr(slash + 1);
-  if (of.first == table::projects) add_all(out, records, table::custom_volumes, home + '/');
-  records.scan(table::instances, of.first == table::projects ? home + '/' : "", [&](auto key, auto bytes) {
-    message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
-      auto used = to_vector(spec.getProfiles());
-      if (of.first == table::projects || (std::find(used.begin(), used.end(), profile) != used.end() &&
-                                          home_of(records, view(spec.getProject()), feature::profiles) == home))
-        out.emplace(table::instances, key);
-    });
+  auto add = [&](std::string_view key, std::string_view) {
+    out.emplace(table::instances, key);
     return true;
-  });
+  };
+  auto slash = of.second.find('/');
+  if (of.first == table::networks) return scan_possible_users(records, table::instances, of, add);
+  if (of.first == table::profiles)
+    return scan_profile_users(records, of.second.substr(0, slash), of.second.substr(slash + 1), "", add);
+  for (auto where : {table::instances, table::custom_volumes}) add_all(out, records, where, of.second + '/');
 }
 
 // Overwritten data takes its resource's label into the trash. The entry changes once more after that, by its size.
@@ -64,10 +60,8 @@ void add_with_resource(keys& out, const snapshot& records, const record_key& of)
 keys with_users(const snapshot& records, const keys& changed) {
   keys out;
   for (auto& each : changed)
-    if (each.first == table::profiles || each.first == table::projects)
+    if (each.first == table::profiles || each.first == table::networks || each.first == table::projects)
       add_users(out, records, each);
-    else if (each.first == table::networks) // few change, and most instances use the one that there is
-      add_all(out, records, table::instances);
     else if (each.first == table::trash)
       add_with_resource(out, records, each);
     else
@@ -152,23 +146,6 @@ void write_due(const labels_ptr& me) {
       });
 }
 
-// A profile or a network that was just created or deleted is on no label. An instance that starts to use it is a change
-// of its own.
-bool concerns_labels(const labels_ptr& me, const snapshot& records, const record_key& which) {
-  if (which.first != table::profiles && which.first != table::networks) return true;
-  if (!records.get(which.first, which.second)) {
-    me->known.erase(which);
-    return false;
-  }
-  return !me->known.insert(which).second || (which.first == table::profiles && profiles_may_be_missing(records));
-}
-
-void note_changes(const labels_ptr& me, const records_changed& changes) {
-  auto records = me->with.db.read();
-  for (auto& each : changes.which)
-    if (concerns_labels(me, records, each)) me->due.insert(each);
-}
-
 void bring_up_to_date(const labels_ptr& me) {
   auto records = me->with.db.read();
   for (auto where :
@@ -188,11 +165,10 @@ void bring_up_to_date(const labels_ptr& me) {
 
 handlers label_keeping(caf::event_based_actor* self, services& with) {
   auto me = std::make_shared<labels_data>(labels_data{with, self, {}});
-  for (auto where : {table::profiles, table::networks}) add_all(me->known, with.db.read(), where);
   send_later(self, first_look_after, look_at_all{});
   return handlers{
       [me](const records_changed& news) {
-        note_changes(me, news);
+        me->due.insert(news.which.begin(), news.which.end());
         write_due(me);
       },
       [me](look_at_all) { bring_up_to_date(me); },

@@ -3,6 +3,7 @@
 
 #include "actors/records/expander.hpp"
 #include "actors/records/instance_lifecycle.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/names.hpp"
 #include "messages/rights.hpp"
 #include "runtime/base/size.hpp"
@@ -34,7 +35,7 @@ outcome<void> settle_size(std::string_view content, std::string_view before, con
 std::vector<std::pair<std::string, std::string>> running_users(const snapshot& records, const volume_place& of) {
   expander expand{records};
   std::vector<std::pair<std::string, std::string>> out;
-  records.scan(table::instances, "", [&](std::string_view key, std::string_view bytes) {
+  auto visit = [&](std::string_view key, std::string_view bytes) {
     auto status = load<schema::InstanceStatus>(records, table::statuses, key);
     if (!status || status->read([](auto s) { return s.getState() == instance_state::STOPPED; })) return true;
     message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
@@ -44,7 +45,8 @@ std::vector<std::pair<std::string, std::string>> running_users(const snapshot& r
         out.emplace_back(text(spec.getProject()), text(spec.getName()));
     });
     return true;
-  });
+  };
+  scan_possible_users(records, table::instances, {table::custom_volumes, of.key()}, visit);
   return out;
 }
 

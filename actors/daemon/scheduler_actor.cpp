@@ -11,7 +11,8 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/location.hpp"
-#include "actors/records/missing_profiles.hpp"
+#include "actors/records/mention_index.hpp"
+#include "actors/records/project_homes.hpp"
 #include "actors/records/records.hpp"
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_snapshots.hpp"
@@ -28,10 +29,12 @@ struct agenda_due { // INTERNAL: the first entry may be due; an older alarm is o
   uint64_t alarm = 0;
 };
 struct agenda_changed { // INTERNAL: what a delivery is about
-  enum class what : uint8_t { nothing, instance, started, taken, all };
+  enum class what : uint8_t { nothing, instance, started, taken, profile, project, images, all };
   uint64_t reader = 0;
   what concerns = what::nothing;
-  std::string instance = {}; // "PROJECT/NAME", or a volume: "PROJECT/POOL/NAME", or an image: "//PROJECT/FINGERPRINT"
+  // "PROJECT/NAME" of an instance or a profile, a volume's "PROJECT/POOL/NAME", an image's "//PROJECT/FINGERPRINT", or
+  // the prefix of the keys in a project
+  std::string instance = {};
 };
 struct agenda_lost { // INTERNAL: the events ended
   uint64_t reader = 0;
@@ -155,16 +158,33 @@ void look_at(const agenda_ptr& me, const snapshot& records, const std::string& i
   note(me, instance, spec ? spec->read([&](auto s) { return next_moment(records, s); }) : std::nullopt);
 }
 
+void look_at_images(const agenda_ptr& me, const snapshot& records, std::string_view prefix) {
+  for (const auto& key : keys_of(records, table::images, prefix)) look_at(me, records, "//" + key);
+}
+
+void look_at_instances(const agenda_ptr& me, const snapshot& records, std::string_view prefix) {
+  each_own_instance(records, prefix, [&](auto& key, auto spec) { note(me, key, next_moment(records, spec)); });
+}
+
+// `profile` names the project of the request, which may inherit its profiles.
+void look_at_users(const agenda_ptr& me, const snapshot& records, std::string_view profile) {
+  auto slash = profile.find('/');
+  if (!records.get(table::projects, profile.substr(0, slash))) return; // deleted since, and so empty
+  auto visit = [&](std::string_view key, std::string_view) {
+    look_at(me, records, std::string{key});
+    return true;
+  };
+  scan_profile_users(records, home_of(records, profile.substr(0, slash), feature::profiles), profile.substr(slash + 1),
+                     "", visit);
+}
+
 void look_at_all(const agenda_ptr& me) {
   auto records = me->with.db.read();
   me->moments.clear();
   me->sorted.clear();
-  each_own_instance(records, "", [&](auto& key, auto spec) { note(me, key, next_moment(records, spec)); });
+  look_at_instances(me, records, "");
   each_own_volume(records, "", [&](auto& key, auto& volume) { note(me, key, next_moment(records, volume)); });
-  records.scan(table::images, "", [&](std::string_view key, std::string_view) {
-    look_at(me, records, "//" + std::string{key});
-    return true;
-  });
+  look_at_images(me, records, "");
 }
 
 // ---- what is done
@@ -326,6 +346,23 @@ std::string volume_key(schema::Event::Reader event) {
   return in_project(view(event.getProject()), entity.substr(0, first)) + std::string{entity.substr(last)};
 }
 
+agenda_changed change_by(uint64_t reader, schema::Event::Reader event) {
+  using concerns = agenda_changed::what;
+  auto kind = view(event.getKind()), action = view(event.getAction());
+  auto key = in_project(view(event.getProject()), view(event.getEntity()));
+  if (kind == "storage-volume") return {reader, concerns::instance, volume_key(event)};
+  if (kind == "image")
+    return {reader, concerns::instance, image_key(view(event.getProject()), view(event.getEntity()))};
+  if (kind == "profile") return {reader, concerns::profile, key};
+  // A new project can inherit instances that an older release has left behind.
+  if (kind == "project")
+    return {reader, action == "project-updated" ? concerns::images : concerns::project,
+            in_project(view(event.getEntity()), "")};
+  if (kind != "instance") return {reader, action == "config-updated" ? concerns::images : concerns::all};
+  if (action == "instance-started" || action == "instance-restarted") return {reader, concerns::started, key};
+  return {reader, action == "instance-snapshot-created" ? concerns::taken : concerns::instance, key};
+}
+
 void subscribe(const agenda_ptr& me) {
   open_subscription wanted;
   wanted.filter.subjects = {"*.instance.>", "*.profile.>", "*.storage-volume.>",
@@ -336,30 +373,10 @@ void subscribe(const agenda_ptr& me) {
     if (auto to = caf::actor_cast<caf::actor>(self)) post(to, std::move(what));
   };
   using concerns = agenda_changed::what;
-  wanted.deliver = [tell, &db = me->with.db, reader = ++me->reader](const delivery& what) {
+  wanted.deliver = [tell, reader = ++me->reader](const delivery& what) {
     if (what.what == delivery::kind::gap) return tell(agenda_changed{reader, concerns::all});
     if (what.what != delivery::kind::event) return tell(agenda_changed{reader});
-    what.event.read([&](schema::Event::Reader event) {
-      if (view(event.getKind()) == "storage-volume")
-        return tell(agenda_changed{reader, concerns::instance, volume_key(event)});
-      if (view(event.getKind()) == "image")
-        return tell(
-            agenda_changed{reader, concerns::instance, image_key(view(event.getProject()), view(event.getEntity()))});
-      // A profile or a project that is created, renamed or deleted has no users, so no schedule changes.
-      if ((view(event.getKind()) == "profile" || view(event.getKind()) == "project") &&
-          !view(event.getAction()).ends_with("-updated") && !profiles_may_be_missing(db.read()))
-        return tell(agenda_changed{reader});
-      if (view(event.getKind()) != "instance") return tell(agenda_changed{reader, concerns::all});
-      auto instance = in_project(view(event.getProject()), view(event.getEntity()));
-      auto action = view(event.getAction());
-      bool started = action == "instance-started" || action == "instance-restarted";
-      bool taken = action == "instance-snapshot-created";
-      tell(agenda_changed{reader,
-                          started ? concerns::started
-                          : taken ? concerns::taken
-                                  : concerns::instance,
-                          std::move(instance)});
-    });
+    tell(what.event.read([&](schema::Event::Reader event) { return change_by(reader, event); }));
   };
   wanted.ended = [tell, reader = me->reader](const error&) { tell(agenda_lost{reader}); };
   auto events = me->with.find(role::events);
@@ -386,6 +403,16 @@ void on_start(const agenda_ptr& me, const std::string& instance) {
   });
 }
 
+void look_again(const agenda_ptr& me, const agenda_changed& what) {
+  using concerns = agenda_changed::what;
+  if (what.concerns == concerns::all) return look_at_all(me);
+  auto records = me->with.db.read();
+  if (what.concerns == concerns::profile) return look_at_users(me, records, what.instance);
+  if (what.concerns == concerns::project) return look_at_instances(me, records, what.instance);
+  if (what.concerns == concerns::images) return look_at_images(me, records, what.instance);
+  look_at(me, records, what.instance);
+}
+
 void on_change(const agenda_ptr& me, const agenda_changed& what) {
   if (what.reader != me->reader || !me->events) return;
   me->events->grant(1);
@@ -394,10 +421,7 @@ void on_change(const agenda_ptr& me, const agenda_changed& what) {
   serve_due(me); // what is due this second must not be put off to the next time by looking anew
   if (what.concerns == agenda_changed::what::taken)
     with_spec(me, what.instance, [&](auto& records, auto spec) { prune(me, records, spec); });
-  if (what.concerns == agenda_changed::what::all)
-    look_at_all(me);
-  else
-    look_at(me, me->with.db.read(), what.instance);
+  look_again(me, what);
   set_alarm(me);
 }
 

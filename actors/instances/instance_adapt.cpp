@@ -13,6 +13,7 @@
 #include "actors/networks/networks.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/storage/pools.hpp"
@@ -287,19 +288,23 @@ void adapt(const instance_ptr& me, expansion to, bool repair, std::vector<expans
 
 namespace {
 
+bool other_runs_with(const snapshot& records, std::string_view self, std::string_view hwaddr) {
+  return std::ranges::any_of(candidate_keys(records, table::instances, identifier_mention(hwaddr)), [&](auto& key) {
+    if (key == self) return false;
+    auto spec = load<schema::InstanceSpec>(records, table::instances, key).value();
+    return spec.read([&](auto s) { return shown_status_of(records, s); }).read([](auto s) {
+      return s.getMonitor() > 0;
+    });
+  });
+}
+
 // A copy may have come with the MAC addresses of its original's cards (lxc copy --refresh), to stand by for it. If that
 // one runs when the copy starts for the first time, the copy gets others.
 void part_from_original(const instance_data& me, const snapshot& records, config_map& own) {
   if (me.now != instance_state::STARTING || get(own, "volatile.apply_template") != "copy") return;
-  records.scan(table::instances, "", [&](std::string_view id, std::string_view bytes) {
-    auto same = [&](auto& entry) {
-      return entry.first.starts_with("volatile.") && entry.first.ends_with(".hwaddr") &&
-             bytes.find(entry.second) != bytes.npos;
-    };
-    if (id == me.id() || std::none_of(own.begin(), own.end(), same)) return true;
-    auto status = spec_record::from_bytes(bytes).read([&](auto s) { return shown_status_of(records, s); });
-    if (status.read([](auto s) { return s.getMonitor(); }) > 0) std::erase_if(own, same);
-    return true;
+  std::erase_if(own, [&](const auto& entry) {
+    return entry.first.starts_with("volatile.") && entry.first.ends_with(".hwaddr") &&
+           other_runs_with(records, me.id(), entry.second);
   });
 }
 

@@ -13,6 +13,7 @@
 #include "actors/instances/recorded_idmap.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/architecture.hpp"
+#include "actors/records/id_ranges.hpp"
 #include "actors/records/job_records.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/names.hpp"
@@ -177,14 +178,8 @@ id_range choose_ids(const services& with, const snapshot& records, const config_
   auto size = number_of(config, "security.idmap.size", 65536);
   if (auto first = number_of(config, "security.idmap.base", 0); first > 0)
     return uint64_t{first} + size <= UINT32_MAX ? id_range{first, size} : id_range{};
-  std::vector<std::pair<uint32_t, uint32_t>> taken;
-  records.scan(table::instances, "", [&](std::string_view key, std::string_view bytes) {
-    spec_record::from_bytes(bytes).read([&](schema::InstanceSpec::Reader s) {
-      if (key != except && s.getIdmapBase() != all.host) taken.emplace_back(s.getIdmapBase(), s.getIdmapSize());
-    });
-    return true;
-  });
-  std::sort(taken.begin(), taken.end());
+  auto taken = id_ranges_in_use(records, except);
+  std::erase_if(taken, [&](const auto& range) { return range.first == all.host; });
   uint64_t base = uint64_t{all.host} + 65536;
   for (auto [from, count] : taken) {
     if (base + size <= from) break;

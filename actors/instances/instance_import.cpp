@@ -11,7 +11,9 @@
 #include "actors/instances/recorded_idmap.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/id_ranges.hpp"
 #include "actors/records/instance_records.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/trash_records.hpp"
@@ -36,40 +38,38 @@ bool is_one_ones(std::string_view key) {
 }
 
 /// What other instances have by now, and what is not taken a second time.
-struct taken_things {
-  std::set<std::string> addresses; // and names of links, and UUIDs
-  std::set<uint64_t> instances;    // by their ids
-  std::vector<id_range> ids;       // on the host
+class taken_things {
+public:
+  /// `records` must outlive it.
+  explicit taken_things(const snapshot& records) : records_{records} {
+    for (const auto& entry : all_trash(records))
+      entry.read([&](schema::TrashEntry::Reader e) {
+        if (e.getType() == "instance")
+          trashed_uuids_.insert(
+              config_in(spec_record::from_bytes(to_string(e.getRecords()[0].getValue())))["volatile.uuid"]);
+      });
+  }
 
   void leave_to_others(config_map& config) const {
-    std::erase_if(config, [&](auto& entry) { return is_one_ones(entry.first) && addresses.contains(entry.second); });
-  }
-  bool overlaps(id_range range, uint32_t shared_base) const {
-    return std::any_of(ids.begin(), ids.end(), [&](id_range each) {
-      return each.host != shared_base && range.host < uint64_t{each.host} + each.size &&
-             each.host < uint64_t{range.host} + range.size;
+    std::erase_if(config, [&](auto& entry) {
+      return is_one_ones(entry.first) &&
+             (trashed_uuids_.contains(entry.second) || has(identifier_mention(entry.second)));
     });
   }
+  bool has_id(uint64_t id) const { return has(instance_id_mention(id)); }
+
+private:
+  bool has(const mention& what) const { return !candidate_keys(records_, table::instances, what).empty(); }
+
+  const snapshot& records_;
+  std::set<std::string> trashed_uuids_;
 };
 
-taken_things find_taken(const snapshot& records) {
-  taken_things out;
-  records.scan(table::instances, "", [&](std::string_view, std::string_view bytes) {
-    spec_record::from_bytes(bytes).read([&](schema::InstanceSpec::Reader s) {
-      for (auto entry : s.getConfig())
-        if (is_one_ones(view(entry.getKey()))) out.addresses.insert(text(entry.getValue()));
-      out.instances.insert(s.getId());
-      out.ids.push_back({s.getIdmapBase(), s.getIdmapSize()});
-    });
-    return true;
+bool overlaps_any(id_range range, const id_range_list& taken, uint32_t shared_base) {
+  return std::ranges::any_of(taken, [&](const auto& each) {
+    auto [first, size] = each;
+    return first != shared_base && range.host < uint64_t{first} + size && first < uint64_t{range.host} + range.size;
   });
-  for (const auto& entry : all_trash(records))
-    entry.read([&](schema::TrashEntry::Reader e) {
-      if (e.getType() == "instance")
-        out.addresses.insert(
-            config_in(spec_record::from_bytes(to_string(e.getRecords()[0].getValue())))["volatile.uuid"]);
-    });
-  return out;
 }
 
 outcome<void> lay_over(device_map& devices, const device_map& effective, const device_map& changes) {
@@ -158,13 +158,13 @@ outcome<void> add_snapshots(saga& plan, const snapshot& records, const project_f
 
 // Whether it may have those of before: it is isolated, nobody has said which ids it gets, and they are free.
 bool may_keep_ids(const services& with, const snapshot& records, schema::InstanceSpec::Reader spec, id_range was,
-                  const taken_things& taken) {
+                  const id_range_list& taken) {
   auto config = expand(records, spec).config;
   if (keeps_whole_range(with.ids, was, config)) return true;
   if (!is_true(get(config, "security.idmap.isolated")) || !get(config, "security.idmap.base").empty()) return false;
   bool ours = was.host >= uint64_t{with.ids.host} + 65536 &&
               uint64_t{was.host} + was.size <= uint64_t{with.ids.host} + with.ids.size;
-  return ours && was.size == spec.getIdmapSize() && !taken.overlaps(was, with.ids.host);
+  return ours && was.size == spec.getIdmapSize() && !overlaps_any(was, taken, with.ids.host);
 }
 
 // It is the one that it was: what the host and cloud-init know it by goes on, and if it runs, its ids are in use.
@@ -174,8 +174,8 @@ void keep_self(const services& with, const snapshot& records, schema::InstanceSp
   taken.leave_to_others(own);
   for (auto& [key, value] : own) config.insert_or_assign(key, value);
   fill(spec.initConfig(static_cast<unsigned>(config.size())), config);
-  if (found.id > 0 && !taken.instances.contains(found.id)) spec.setId(found.id);
-  if (!may_keep_ids(with, records, spec.asReader(), found.ids, taken)) return;
+  if (found.id > 0 && !taken.has_id(found.id)) spec.setId(found.id);
+  if (!may_keep_ids(with, records, spec.asReader(), found.ids, id_ranges_in_use(records))) return;
   spec.setIdmapBase(found.ids.host);
   spec.setIdmapSize(found.ids.size);
 }
@@ -248,7 +248,7 @@ outcome<std::shared_ptr<saga>> plan_import(const services& with, const import_ba
   auto records = with.db.read();
   auto in = find_project(records, request.head->project);
   auto to = request.index->what.instance.read([&](auto i) { return draft_of(request, i); });
-  auto taken = find_taken(records);
+  taken_things taken{records};
   taken.leave_to_others(to.config);
   if (auto done = apply_changes(records, in, request, to); !done) return tl::unexpected{done.error()};
   if (to.type == schema::InstanceType::VIRTUAL_MACHINE) // only LXD's backups have a vsock id
@@ -322,7 +322,7 @@ spec_record with_identity(const services& with, const snapshot& records, const s
                    !record.read([&](auto s) { return may_keep_ids(with, records, s, ids, {}); });
   if (has_range && std::ranges::includes(config_in(record), keys)) return record;
   return changed(record,
-                 [&](auto spec) { keep_self(with, records, spec, {.own = keys, .ids = ids}, find_taken(records)); });
+                 [&](auto spec) { keep_self(with, records, spec, {.own = keys, .ids = ids}, taken_things{records}); });
 }
 
 } // namespace troupe

@@ -10,6 +10,7 @@
 #include "actors/projects/policy.hpp"
 #include "actors/projects/uplink_claims.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/resources/hooks.hpp"
@@ -123,7 +124,7 @@ outcome<void> check_change(const snapshot& records, const network_keys& keys, co
 std::vector<saga_step> steps_of_users(const snapshot& records, const network_id& network) {
   std::vector<saga_step> out;
   expander expand{records};
-  records.scan(table::instances, "", [&](std::string_view key, std::string_view bytes) {
+  auto visit = [&](std::string_view key, std::string_view bytes) {
     auto status = load<schema::InstanceStatus>(records, table::statuses, key);
     if (!status || status->read([](auto s) { return s.getMonitor(); }) <= 0) return true;
     message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
@@ -135,7 +136,8 @@ std::vector<saga_step> steps_of_users(const snapshot& records, const network_id&
         out.push_back({"instance.follow", {{"project", text(spec.getProject())}, {"name", text(spec.getName())}}});
     });
     return true;
-  });
+  };
+  scan_possible_users(records, table::instances, {table::networks, network.key()}, visit);
   return out;
 }
 

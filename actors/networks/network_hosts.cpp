@@ -2,6 +2,7 @@
 
 #include "actors/config/instance_nics.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/network_records.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
@@ -59,11 +60,17 @@ std::string settled_name(const snapshot& records, const std::string& instance, c
 std::set<std::string> configured_addresses(const snapshot& records, const network_id& network) {
   std::set<std::string> out;
   expander expand{records};
-  each_own_instance(records, "", [&](const std::string&, schema::InstanceSpec::Reader spec) {
-    for (auto& nic : nics_of(expand(spec)))
-      if (nic.managed && network_of_nic(records, view(spec.getProject()), nic.config) == network)
-        out.insert({canonical(nic.ipv4), canonical(nic.ipv6)});
-  });
+  auto here = member_at(own_location(records));
+  auto visit = [&](std::string_view, std::string_view bytes) {
+    spec_record::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
+      if (member_at(view(spec.getLocation())) != here) return;
+      for (auto& nic : nics_of(expand(spec)))
+        if (nic.managed && network_of_nic(records, view(spec.getProject()), nic.config) == network)
+          out.insert({canonical(nic.ipv4), canonical(nic.ipv6)});
+    });
+    return true;
+  };
+  scan_candidates(records, table::instances, static_address_mention(network.name), "", visit);
   return out;
 }
 

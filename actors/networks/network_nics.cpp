@@ -1,6 +1,7 @@
 #include "actors/config/instance_nics.hpp"
 #include "actors/networks/network_data.hpp"
 #include "actors/records/listener_records.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/network_status.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "messages/try.hpp"
@@ -123,7 +124,7 @@ void allocate_and_enter(const network_ptr& me, const driven_ptr& on, const attac
                         const host_promise& promise) {
   if (!me->hosts || (!request->getAllocateIpv4() && !request->getAllocateIpv6()))
     return enter_host(me, on, request, request.host(), promise);
-  // Only the NIC's first allocation reads the records of all instances.
+  // Only the NIC's first allocation reads the instances with static addresses.
   bool first = me->hosts->address_of(request.host().key, AF_INET).empty() &&
                me->hosts->address_of(request.host().key, AF_INET6).empty();
   on_blocking_thread(
@@ -157,7 +158,7 @@ void warn_of_address(const network_ptr& me, const driven_network& on, const dhcp
 // Whether another instance runs with the only NIC there can be. Which one is not everybody's business.
 bool is_taken(const snapshot& records, const std::string& network, const std::string& nic) {
   bool taken = false;
-  records.scan(table::statuses, "", [&](std::string_view id, std::string_view bytes) {
+  auto visit = [&](std::string_view id, std::string_view bytes) {
     auto slash = id.find('/');
     if (nic.starts_with(instance_key(id.substr(0, slash), id.substr(slash + 1)) + ".")) return true; // itself
     message<schema::InstanceStatus>::from_bytes(bytes).read([&](schema::InstanceStatus::Reader status) {
@@ -166,7 +167,8 @@ bool is_taken(const snapshot& records, const std::string& network, const std::st
         taken = taken || (get(device, "network") == network && get(device, "nictype") != "ovn");
     });
     return !taken;
-  });
+  };
+  scan_candidates(records, table::statuses, mention_of({table::networks, in_project("default", network)}), "", visit);
   return taken;
 }
 

@@ -4,6 +4,7 @@
 #include "actors/config/instance_firewall.hpp"
 #include "actors/projects/ovn_nics.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "backends/instance/instance_driver.hpp"
@@ -222,11 +223,19 @@ std::string uuid_of(schema::InstanceSpec::Reader spec) {
   return {};
 }
 
+/// Visits the instances or statuses that may have one of the addresses.
+void scan_holders(const snapshot& records, table where, const std::vector<wish>& wanted, const record_visitor& visit) {
+  bool more = true;
+  for (auto one = wanted.begin(); more && one != wanted.end(); ++one)
+    scan_candidates(records, where, identifier_mention(one->value), "",
+                    [&](std::string_view key, std::string_view bytes) { return more = visit(key, bytes); });
+}
+
 outcome<void> check_among_others(const snapshot& records, const expansion& it, const std::vector<wish>& wanted) {
   outcome<void> good;
   auto uuid = get(it.config, uuid_key);
   expander expand{records};
-  records.scan(table::instances, "", [&](std::string_view, std::string_view bytes) {
+  scan_holders(records, table::instances, wanted, [&](std::string_view, std::string_view bytes) {
     message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
       if (!uuid.empty() && uuid_of(spec) == uuid) return;
       auto other = expand(spec);
@@ -287,7 +296,7 @@ outcome<void> check_beside_running(const snapshot& records, std::string_view id,
   });
   outcome<void> good;
   if (wanted.empty()) return good;
-  records.scan(table::statuses, "", [&](std::string_view other, std::string_view bytes) {
+  scan_holders(records, table::statuses, wanted, [&](std::string_view other, std::string_view bytes) {
     message<schema::InstanceStatus>::from_bytes(bytes).read([&](schema::InstanceStatus::Reader status) {
       if (other == id || status.getMonitor() <= 0) return;
       auto theirs = belongings_of({to_map(status.getConfig()), to_map(status.getDevices())});

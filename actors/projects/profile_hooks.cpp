@@ -5,10 +5,11 @@
 #include "actors/projects/instance_admission.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/projects/project_limits.hpp"
+#include "actors/projects/project_totals.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/image_records.hpp"
 #include "actors/records/location.hpp"
-#include "actors/records/missing_profiles.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "actors/records/placement_groups.hpp"
@@ -72,12 +73,6 @@ outcome<void> validate_profile(resource_change& change) {
   return check_restrictions(project, {std::move(config), std::move(devices)}, before);
 }
 
-bool uses(schema::InstanceSpec::Reader spec, std::string_view profile) {
-  for (auto used : spec.getProfiles())
-    if (view(used) == profile) return true;
-  return false;
-}
-
 bool is_down(const snapshot& records, schema::InstanceSpec::Reader spec) {
   return shown_status_of(records, spec).read([](auto s) {
     return s.getState() == schema::InstanceStatus::State::STOPPED;
@@ -106,27 +101,26 @@ outcome<project_use> judge_user(const resolved_instance& it, schema::InstanceSpe
 outcome<void> check_users_in(const snapshot& records, const std::string& project, const std::string& name,
                              expander& now, expander& as_if, const principal& who) {
   outcome<void> good;
-  std::set<std::string, std::less<>> users;
   project_use before, sum;
   resolved_instance it{records, find_project(records, project)};
   it.by_provider = !acts_for_tenant(who);
-  records.scan(table::instances, project + "/", [&](std::string_view, std::string_view bytes) {
+  auto visit = [&](std::string_view, std::string_view bytes) {
     message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
-      if (!uses(spec, name)) return;
       it.type = spec.getType();
       it.effective = as_if(spec);
       it.before = now(spec);
       auto use = judge_user(it, spec);
       if (!use) return void(good = tl::unexpected{use.error()});
-      users.insert(text(spec.getName()));
       before += countable_use(it.type, *it.before);
       sum += *use;
     });
     return good.has_value();
-  });
+  };
+  scan_profile_users(records, it.project.home_of(feature::profiles), name, project + "/", visit);
   // As with an instance: who takes no more than before may go on.
   if (!good || !is_limited(it.project.config) || larger(before, sum) == before) return good;
-  sum += use_of_project(records, project, [&](std::string_view instance) { return users.contains(instance); });
+  sum += use_of_project(records, project);
+  subtract_use(sum, before);
   return check_limits(it.project, sum);
 }
 
@@ -146,11 +140,14 @@ outcome<batch> admit_profile(const snapshot& records, const principal& who, cons
 std::vector<saga_step> steps_of_users(const snapshot& records, const std::string& home, const std::string& name,
                                       bool all) {
   std::vector<saga_step> out;
-  for (auto& project : projects_with_profiles_of(records, home))
-    each_own_instance(records, project + "/", [&](const std::string&, schema::InstanceSpec::Reader spec) {
-      if (uses(spec, name) && (all || !is_down(records, spec)))
-        out.push_back({"instance.follow", {{"project", project}, {"name", text(spec.getName())}}});
+  auto here = member_at(own_location(records));
+  scan_profile_users(records, home, name, "", [&](std::string_view, std::string_view bytes) {
+    spec_record::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
+      if (member_at(view(spec.getLocation())) == here && (all || !is_down(records, spec)))
+        out.push_back({"instance.follow", {{"project", text(spec.getProject())}, {"name", text(spec.getName())}}});
     });
+    return true;
+  });
   return out;
 }
 
@@ -158,7 +155,7 @@ std::vector<saga_step> steps_of_users(const snapshot& records, const std::string
 void follow_in_images(batch& commit, const snapshot& records, const std::string& project, const std::string& from,
                       const std::string& to) {
   follow_profile_change(commit, records, project, from, to);
-  records.scan(table::images, "", [&](std::string_view key, std::string_view bytes) {
+  auto visit = [&](std::string_view key, std::string_view bytes) {
     if (home_of(records, key.substr(0, key.find('/')), feature::profiles) != project) return true;
     auto image = message<schema::ImageSpec>::from_bytes(bytes);
     auto names = image.read([](auto i) { return to_vector(i.getProfiles()); });
@@ -173,15 +170,14 @@ void follow_in_images(batch& commit, const snapshot& records, const std::string&
                                   fill(i.initProfiles(static_cast<unsigned>(names.size())), names);
                                 })));
     return true;
-  });
+  };
+  scan_possible_users(records, table::images, {table::profiles, in_project(project, from)}, visit);
 }
 
 // An older release could leave instances whose profile does not exist. They are validated with the new profile.
 void adopt_orphans(resource_change& change, const message<schema::ProfileSpec>& record) {
   const auto &project = change.id.project, &name = change.new_name();
-  if (!find_missing_profiles(change.plan.commit, change.records) ||
-      users_of_profile(change.records, project, name).empty())
-    return;
+  if (users_of_profile(change.records, project, name).empty()) return;
   change.plan.admit = [who = change.who(), project, name, record,
                        first = change.plan.admit](const snapshot& now) -> outcome<batch> {
     if (first) TRY(first(now));
@@ -234,17 +230,10 @@ references references_of_profile(expander& expand, std::string_view key, std::st
 
 // Images hold their profiles too, but LXD lists only instances.
 user_lookup instances_by_profile(const snapshot& records) {
-  std::map<std::string, std::vector<std::string>> urls;
-  records.scan(table::instances, "", [&](std::string_view, std::string_view bytes) {
-    message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
-      auto home = home_of(records, view(spec.getProject()), feature::profiles);
-      for (auto name : spec.getProfiles())
-        urls[in_project(home, view(name))].push_back(
-            url_of_in("instances", view(spec.getProject()), view(spec.getName())));
-    });
-    return true;
-  });
-  return [urls = std::move(urls)](const std::string& key) mutable { return urls[key]; };
+  return [&records](const std::string& key) {
+    auto slash = key.find('/');
+    return users_of_profile(records, key.substr(0, slash), key.substr(slash + 1));
+  };
 }
 
 } // namespace

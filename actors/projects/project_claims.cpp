@@ -1,17 +1,18 @@
 #include "actors/projects/project_claims.hpp"
 
 #include "actors/projects/project_limits.hpp"
+#include "actors/projects/project_totals.hpp"
 
 #include <set>
 
 namespace troupe {
 namespace {
 
-std::set<std::string_view> records_of(std::string_view claim) {
-  std::set<std::string_view> out;
+std::set<std::string> records_of(std::string_view claim) {
+  std::set<std::string> out;
   for (size_t end; (end = claim.find('\n')) != claim.npos; claim.remove_prefix(end + 1))
-    out.insert(claim.substr(0, end));
-  out.insert(claim);
+    out.emplace(claim.substr(0, end));
+  out.emplace(claim);
   return out;
 }
 
@@ -22,7 +23,7 @@ outcome<void> project_claims::grant(const snapshot& records, const std::string& 
   auto& claims = claims_[project];
   auto counted = records_of(name);
   for (auto& [other, use] : claims) counted.merge(records_of(other));
-  auto sum = use_of_project(records, project, [&](std::string_view there) { return counted.contains(there); });
+  auto sum = use_of_project(records, project, counted);
   for (auto& [other, use] : claims)
     if (other != name) sum += use;
   sum += most;

@@ -1,7 +1,8 @@
 #include "actors/projects/project_limits.hpp"
 
-#include "actors/records/expander.hpp"
+#include "actors/projects/project_totals.hpp"
 #include "actors/records/members.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/project_sums.hpp"
 #include "backends/storage/pool_quotas.hpp"
 #include "runtime/base/size.hpp"
@@ -103,30 +104,6 @@ outcome<project_use> use_of_volume(const project_facts& in, std::string_view poo
   return use;
 }
 
-project_use use_of_project(const snapshot& from, std::string_view project,
-                           const std::function<bool(std::string_view)>& leave_out) {
-  project_use sum;
-  expander expand{from};
-  auto prefix = std::string{project} + '/';
-  from.scan(table::instances, prefix, [&](std::string_view key, std::string_view bytes) {
-    if (!leave_out(key.substr(prefix.size())))
-      message<schema::InstanceSpec>::from_bytes(bytes).read(
-          [&](schema::InstanceSpec::Reader spec) { sum += countable_use(spec.getType(), expand(spec)); });
-    return true;
-  });
-  from.scan(table::custom_volumes, prefix, [&](std::string_view key, std::string_view bytes) {
-    if (!leave_out('@' + std::string{key.substr(prefix.size())}))
-      message<schema::VolumeSpec>::from_bytes(bytes).read([&](schema::VolumeSpec::Reader v) {
-        auto size = number_of("size", get(to_map(v.getConfig()), "size")).value_or(0);
-        auto place = key.substr(prefix.size());
-        sum.disk += size;
-        sum.pools[std::string{place.substr(0, place.find('/'))}] += size;
-      });
-    return true;
-  });
-  return sum;
-}
-
 outcome<void> check_limits(const project_facts& in, const project_use& sum) {
   for (auto& row : project_sums) {
     auto most = number_of(row.limit, get(in.config, row.limit));
@@ -156,11 +133,13 @@ std::vector<limit_state> limit_states(const config_map& project_config, const pr
 }
 
 std::vector<std::string> projects_with_profiles_of(const snapshot& from, std::string_view home) {
-  std::vector<std::string> out;
-  from.scan(table::projects, "", [&](std::string_view name, std::string_view) {
-    if (home_of(from, name, feature::profiles) == home) out.emplace_back(name);
-    return true;
-  });
+  // Only project default shares its profiles.
+  auto out = home == "default" ? candidate_keys(from, table::projects, inherited_profiles_mention())
+                               : std::vector<std::string>{};
+  if (auto at = std::ranges::lower_bound(out, home);
+      (at == out.end() || *at != home) && from.get(table::projects, home))
+    out.emplace(at, home);
+  std::erase_if(out, [&](const auto& name) { return home_of(from, name, feature::profiles) != home; });
   return out;
 }
 
@@ -180,7 +159,7 @@ outcome<batch> admit_use(const snapshot& now, const project_facts& in, std::stri
   if (limited && larger(had, use) != had) {
     // A member knows its own claims only.
     if (is_clustered(now)) marks.conditions.push_back(unchanged(now, table::counters, entries_key(in.name)));
-    auto sum = use_of_project(now, in.name, [&](std::string_view other) { return other == name; });
+    auto sum = use_of_project(now, in.name, {std::string{name}});
     sum += use;
     if (auto good = check_limits(in, sum); !good) return tl::unexpected{good.error()};
   }

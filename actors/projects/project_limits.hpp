@@ -22,11 +22,6 @@ project_use countable_use(schema::InstanceType type, const expansion& effective)
 /// What a custom volume takes. fault::invalid: a limit of the disk needs a "size" of it.
 outcome<project_use> use_of_volume(const project_facts& in, std::string_view pool, const config_map& config);
 
-/// The sum over the project's instances and custom volumes, without those that `leave_out(name)` wants left out; a
-/// volume's name is "@POOL/NAME".
-project_use use_of_project(const snapshot& from, std::string_view project,
-                           const std::function<bool(std::string_view)>& leave_out);
-
 /// fault::forbidden if a sum is over its limit; the sentence names the key.
 outcome<void> check_limits(const project_facts& in, const project_use& sum);
 

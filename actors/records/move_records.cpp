@@ -1,5 +1,7 @@
 #include "actors/records/move_records.hpp"
 
+#include "actors/records/mention_index.hpp"
+
 namespace troupe {
 
 std::string move_key(std::string_view instance) { return std::string{move_prefix}.append(instance); }
@@ -26,10 +28,11 @@ std::optional<spec_record> instance_with_id(const snapshot& records, uint64_t id
   auto out = load<schema::InstanceSpec>(records, table::instances, key);
   if (out && has_id(*out)) return out;
   out.reset();
-  records.scan(table::instances, "", [&](std::string_view, std::string_view bytes) {
+  auto visit = [&](std::string_view, std::string_view bytes) {
     if (auto spec = spec_record::from_bytes(bytes); has_id(spec)) out = std::move(spec);
     return !out;
-  });
+  };
+  scan_candidates(records, table::instances, instance_id_mention(id), "", visit);
   return out;
 }
 

@@ -1,6 +1,7 @@
 #include "actors/records/ovn_records.hpp"
 
 #include "actors/records/ended_peers.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
 #include "runtime/base/text.hpp"
@@ -116,8 +117,14 @@ std::optional<managed_network> uplink_of(const snapshot& records, const managed_
 }
 
 std::vector<managed_network> networks_with_uplink(const snapshot& records, std::string_view uplink) {
-  auto out = ovn_networks_in(records);
-  std::erase_if(out, [&](auto& it) { return uplink_name(it) != uplink; });
+  std::vector<managed_network> out;
+  auto visit = [&](std::string_view, std::string_view bytes) {
+    auto network =
+        message<schema::NetworkSpec>::from_bytes(bytes).read([&](auto spec) { return to_network(records, spec); });
+    if (is_ovn(network) && uplink_name(network) == uplink) out.push_back(std::move(network));
+    return true;
+  };
+  scan_possible_users(records, table::networks, {table::networks, in_project("default", uplink)}, visit);
   return out;
 }
 

@@ -1,6 +1,6 @@
 #include "actors/records/project_shares.hpp"
 
-#include "actors/records/resource_tables.hpp"
+#include "actors/records/record_counts.hpp"
 #include "messages/rights.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
@@ -8,8 +8,6 @@
 
 namespace troupe {
 namespace {
-
-constexpr std::chrono::seconds estimate_lifetime{10};
 
 // A request about all projects, or about an inherited resource, names none of the caller's own.
 project_facts paying_project(const snapshot& records, const header& head) {
@@ -20,11 +18,6 @@ project_facts paying_project(const snapshot& records, const header& head) {
                                 : head.who.knows(head.project))
     return find_project(records, head.project);
   return {'@' + head.who.username, {{"restricted", "true"}}};
-}
-
-bool is_in_project(table where) {
-  const auto* kind = resource_table_of(where);
-  return kind != nullptr && kind->home;
 }
 
 int64_t current_minute() {
@@ -63,17 +56,6 @@ outcome<void> check_not_suspended(const snapshot& records, std::string_view proj
   return fail(fault::forbidden, "Project \"" + std::string{project} + "\" is suspended");
 }
 
-record_usage count_records(const snapshot& records, const std::string& project) {
-  record_usage out;
-  for (const auto& kind : resource_tables())
-    if (kind.home)
-      records.scan(kind.where, project + '/', [&](std::string_view, std::string_view bytes) {
-        add_usage(out, {1, std::ssize(bytes)});
-        return true;
-      });
-  return out;
-}
-
 outcome<share_claim> share_ledger::claim(const snapshot& records, const header& head, const project_share& of) {
   if (!is_tenant(head.who)) return nullptr;
   auto in = paying_project(records, head);
@@ -90,7 +72,7 @@ outcome<share_claim> share_ledger::claim(const snapshot& records, const header& 
 outcome<share_claim> share_ledger::claim_records(const snapshot& records, const std::vector<write>& writes) {
   std::map<std::pair<table, std::string_view>, const write*> last;
   for (const auto& one : writes)
-    if (is_in_project(one.where)) last[{one.where, one.key}] = &one;
+    if (is_counted(one.where)) last[{one.where, one.key}] = &one;
   std::map<std::string, record_usage> growths;
   for (const auto& [place, one] : last) {
     auto& growth = growths[one->key.substr(0, one->key.find('/'))];
@@ -107,22 +89,17 @@ outcome<share_claim> share_ledger::claim_records(const snapshot& records, const 
 
 outcome<share_claim> share_ledger::claim_growth(const snapshot& records, const project_facts& in, record_usage growth) {
   if (!shares::records.limit_in(in.config) && !shares::record_bytes.limit_in(in.config)) return nullptr;
-  std::lock_guard guard{records_lock_};
-  auto& known = estimates_[in.name];
-  auto check = [&]() -> outcome<void> {
-    if (growth.count > 0) TRY(shares::records.check(in, known.stored.count + known.claimed.count + growth.count));
-    return shares::record_bytes.check(in, known.stored.bytes + known.claimed.bytes + growth.bytes);
-  };
-  if (clock::now() - known.counted_at > estimate_lifetime || !check()) {
-    auto counted = known.counted_seq == records.last_seq() ? known.counted : count_records(records, in.name);
-    known = {counted, known.claimed, clock::now(), counted, records.last_seq()};
-  }
-  TRY(check());
-  add_usage(known.claimed, growth);
-  return share_claim{this, [self = shared_from_this(), &known, growth](void*) {
-                       std::lock_guard ending{self->records_lock_};
-                       add_usage(known.claimed, growth, -1);
-                       add_usage(known.stored, growth);
+  auto wanted = count_records(records, in.name);
+  add_usage(wanted, growth);
+  std::lock_guard guard{lock_};
+  auto& claimed = claimed_records_[in.name];
+  add_usage(wanted, claimed);
+  if (growth.count > 0) TRY(shares::records.check(in, wanted.count));
+  TRY(shares::record_bytes.check(in, wanted.bytes));
+  add_usage(claimed, growth);
+  return share_claim{this, [self = shared_from_this(), &claimed, growth](void*) {
+                       std::lock_guard ending{self->lock_};
+                       add_usage(claimed, growth, -1);
                      }};
 }
 

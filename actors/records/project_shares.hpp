@@ -35,7 +35,6 @@ outcome<void> check_not_suspended(const snapshot& records, std::string_view proj
 struct record_usage {
   int64_t count = 0, bytes = 0;
 };
-record_usage count_records(const snapshot& records, const std::string& project);
 
 /// Counts as used until its last copy is destroyed.
 using share_claim = std::shared_ptr<void>;
@@ -57,23 +56,14 @@ public:
   uint64_t used(const std::string& project, const project_share& of);
 
 private:
-  using clock = std::chrono::steady_clock;
-  /// Spares most commits a scan of their project.
-  struct record_estimate {
-    record_usage stored = {}, claimed = {}; // `stored` is an upper bound, except for the commits of other members
-    clock::time_point counted_at = {};
-    record_usage counted = {};
-    uint64_t counted_seq = 0; // the last event at that count
-  };
-
   outcome<share_claim> claim_growth(const snapshot& records, const project_facts& in, record_usage growth);
   void forget_old_events(int64_t minute);
 
-  std::mutex lock_, records_lock_; // the second is for `estimates_`, and is held during a count
+  std::mutex lock_;
   std::map<std::pair<std::string, std::string_view>, uint64_t> claims_; // by project and key
-  std::map<std::string, record_estimate> estimates_;
-  std::map<std::string, std::list<std::function<void()>>> queues_; // empty functions have their turn
-  std::map<int64_t, std::map<std::string, uint64_t>> event_bytes_; // by minute and project
+  std::map<std::string, record_usage> claimed_records_;                 // by project
+  std::map<std::string, std::list<std::function<void()>>> queues_;      // empty functions have their turn
+  std::map<int64_t, std::map<std::string, uint64_t>> event_bytes_;      // by minute and project
 };
 
 } // namespace troupe

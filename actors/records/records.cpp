@@ -2,6 +2,7 @@
 
 #include "actors/records/bucket_records.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "actors/records/project_homes.hpp"
@@ -27,9 +28,9 @@ bool uses_pool(const device_map& devices, std::string_view pool) {
 }
 
 template <class Uses>
-std::vector<std::string> users(const snapshot& from, Uses&& uses) {
+std::vector<std::string> users(const snapshot& from, const record_key& of, Uses&& uses) {
   std::vector<std::string> out;
-  from.scan(table::instances, "", [&](std::string_view, std::string_view bytes) {
+  scan_possible_users(from, table::instances, of, [&](std::string_view, std::string_view bytes) {
     message<schema::InstanceSpec>::from_bytes(bytes).read([&](auto spec) {
       if (uses(spec)) out.push_back(url_of_in("instances", view(spec.getProject()), view(spec.getName())));
     });
@@ -38,9 +39,9 @@ std::vector<std::string> users(const snapshot& from, Uses&& uses) {
   return out;
 }
 
-void add_profiles(const snapshot& from, std::vector<std::string>& out,
+void add_profiles(const snapshot& from, const record_key& of, std::vector<std::string>& out,
                   const std::function<bool(std::string_view project, const device_map&)>& uses) {
-  from.scan(table::profiles, "", [&](std::string_view, std::string_view bytes) {
+  scan_possible_users(from, table::profiles, of, [&](std::string_view, std::string_view bytes) {
     message<schema::ProfileSpec>::from_bytes(bytes).read([&](auto profile) {
       if (uses(view(profile.getProject()), to_map(profile.getDevices())))
         out.push_back(url_of_in("profiles", view(profile.getProject()), view(profile.getName())));
@@ -59,10 +60,11 @@ std::string url_of_in(std::string_view collection, std::string_view project, std
 
 std::vector<std::string> projects_with_image(const snapshot& from, std::string_view fingerprint) {
   std::vector<std::string> out;
-  from.scan(table::projects, "", [&](std::string_view project, std::string_view) {
-    if (from.get(table::images, in_project(project, fingerprint))) out.emplace_back(project);
-    return true;
-  });
+  for (const auto& key : candidate_keys(from, table::images, mention_of({table::images, in_project("", fingerprint)})))
+    if (auto project = key.substr(0, key.find('/'));
+        key == in_project(project, fingerprint) && from.get(table::projects, project))
+      out.push_back(std::move(project));
+  std::ranges::sort(out);
   return out;
 }
 
@@ -125,19 +127,22 @@ std::string dns_name(std::string_view project, std::string_view name) {
 }
 
 std::vector<std::string> users_of_profile(const snapshot& from, std::string_view project, std::string_view name) {
-  return users(from, [&](auto spec) {
-    if (home_of(from, view(spec.getProject()), feature::profiles) != project) return false;
-    for (auto used : spec.getProfiles())
-      if (view(used) == name) return true;
-    return false;
+  std::vector<std::string> out;
+  scan_profile_users(from, project, name, "", [&](std::string_view key, std::string_view) {
+    auto slash = key.find('/');
+    out.push_back(url_of_in("instances", key.substr(0, slash), key.substr(slash + 1)));
+    return true;
   });
+  return out;
 }
 
 std::vector<std::string> users_of_network(const snapshot& from, std::string_view project, std::string_view name) {
   network_id id{std::string{project}, std::string{name}};
   auto uses = [&](std::string_view in, const device_map& devices) { return uses_network(from, in, devices, id); };
-  auto out = users(from, [&](auto spec) { return uses(view(spec.getProject()), expand(from, spec).devices); });
-  add_profiles(from, out, uses);
+  record_key network{table::networks, id.key()};
+  expander expand{from};
+  auto out = users(from, network, [&](auto spec) { return uses(view(spec.getProject()), expand(spec).devices); });
+  add_profiles(from, network, out, uses);
   for (auto& others : {peered_networks(from, id),
                        project == "default" ? networks_with_uplink(from, name) : std::vector<managed_network>{}})
     for (auto& other : others) out.push_back(url_of_in("networks", other.project, other.name));
@@ -145,9 +150,11 @@ std::vector<std::string> users_of_network(const snapshot& from, std::string_view
 }
 
 std::vector<std::string> users_of_pool(const snapshot& from, std::string_view name) {
-  auto out = users(
-      from, [&](auto spec) { return view(spec.getPool()) == name || uses_pool(expand(from, spec).devices, name); });
-  add_profiles(from, out, [&](std::string_view, const device_map& devices) { return uses_pool(devices, name); });
+  record_key pool{table::pools, name};
+  expander expand{from};
+  auto out = users(from, pool,
+                   [&](auto spec) { return view(spec.getPool()) == name || uses_pool(expand(spec).devices, name); });
+  add_profiles(from, pool, out, [&](std::string_view, const device_map& devices) { return uses_pool(devices, name); });
   auto prefix = std::string{name} + "/image/";
   from.scan(table::image_volumes, prefix, [&](std::string_view key, std::string_view) {
     auto fingerprint = key.substr(prefix.size());
@@ -155,7 +162,7 @@ std::vector<std::string> users_of_pool(const snapshot& from, std::string_view na
       out.push_back(url_of_in("images", project, fingerprint));
     return true;
   });
-  from.scan(table::custom_volumes, "", [&](std::string_view, std::string_view bytes) {
+  scan_possible_users(from, table::custom_volumes, pool, [&](std::string_view, std::string_view bytes) {
     message<schema::VolumeSpec>::from_bytes(bytes).read([&](schema::VolumeSpec::Reader v) {
       if (view(v.getPool()) != name) return;
       auto project = view(v.getProject());

@@ -3,6 +3,7 @@
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/leases.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/project_homes.hpp"
 
 namespace troupe {
@@ -44,7 +45,7 @@ bool can_take_volumes(const snapshot& records, member_id from, member_id to, con
 std::vector<spec_record> instances_with_volume(const snapshot& records, const volume_place& where) {
   std::vector<spec_record> out;
   expander expanded{records};
-  records.scan(table::instances, "", [&](std::string_view, std::string_view bytes) {
+  auto visit = [&](std::string_view, std::string_view bytes) {
     auto spec = spec_record::from_bytes(bytes);
     bool has_it = spec.read([&](schema::InstanceSpec::Reader s) {
       return std::ranges::any_of(expanded(s).devices, [&](auto& device) {
@@ -53,7 +54,8 @@ std::vector<spec_record> instances_with_volume(const snapshot& records, const vo
     });
     if (has_it) out.push_back(std::move(spec));
     return true;
-  });
+  };
+  scan_possible_users(records, table::instances, {table::custom_volumes, where.key()}, visit);
   return out;
 }
 

@@ -1,25 +1,12 @@
 #include "actors/records/volume_records.hpp"
 
 #include "actors/records/expander.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/project_homes.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "messages/nic_kind.hpp"
 
 namespace troupe {
-namespace {
-
-using volume_users = std::map<std::string, std::vector<std::string>>;
-
-void note_disks(volume_users& out, const snapshot& from, std::string_view pool, std::string_view project,
-                const device_map& devices, const std::string& user) {
-  for (auto& [name, device] : devices) {
-    if (get(device, "type") != "disk" || get(device, "path") == "/" || get(device, "pool") != pool) continue;
-    volume_place where{home_of(from, project, feature::volumes), std::string{pool}, std::string{get(device, "source")}};
-    out[where.key()].push_back(user);
-  }
-}
-
-} // namespace
 
 std::string driver_name_of(const snapshot& records, std::string_view pool) {
   auto record = load<schema::PoolSpec>(records, table::pools, pool);
@@ -78,30 +65,24 @@ volume_place place_of(const volume_record& record) {
   return record.read([](auto v) { return volume_place{text(v.getProject()), text(v.getPool()), text(v.getName())}; });
 }
 
-volume_users users_of_volumes(const snapshot& from, std::string_view pool) {
-  volume_users out;
-  from.scan(table::custom_volumes, "default/" + std::string{pool} + '/',
-            [&](std::string_view key, std::string_view bytes) {
-              if (!check_not_server_volume(volume_record::from_bytes(bytes)))
-                out[std::string{key}].emplace_back("/1.0");
-              return true;
-            });
+std::vector<std::string> users_of_volume(const snapshot& from, const volume_place& where) {
+  std::vector<std::string> out;
+  if (auto record = find_volume(from, where); record && !check_not_server_volume(*record)) out.emplace_back("/1.0");
+  auto add = [&](std::string_view collection, std::string_view key, const device_map& devices) {
+    auto project = key.substr(0, key.find('/'));
+    for (const auto& [name, device] : devices)
+      if (is_disk_of(from, project, device, where))
+        out.push_back(url_of_in(collection, project, key.substr(project.size() + 1)));
+    return true;
+  };
+  record_key volume{table::custom_volumes, where.key()};
   expander expand{from};
-  from.scan(table::instances, "", [&](std::string_view, std::string_view bytes) {
-    message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
-      auto project = view(spec.getProject());
-      note_disks(out, from, pool, project, expand(spec).devices, url_of_in("instances", project, view(spec.getName())));
-    });
-    return true;
+  scan_possible_users(from, table::instances, volume, [&](std::string_view key, std::string_view bytes) {
+    return spec_record::from_bytes(bytes).read([&](auto spec) { return add("instances", key, expand(spec).devices); });
   });
-  from.scan(table::profiles, "", [&](std::string_view key, std::string_view bytes) {
-    auto slash = key.find('/');
-    auto project = key.substr(0, slash);
-    message<schema::ProfileSpec>::from_bytes(bytes).read([&](schema::ProfileSpec::Reader profile) {
-      note_disks(out, from, pool, project, to_map(profile.getDevices()),
-                 url_of_in("profiles", project, key.substr(slash + 1)));
-    });
-    return true;
+  scan_possible_users(from, table::profiles, volume, [&](std::string_view key, std::string_view bytes) {
+    return message<schema::ProfileSpec>::from_bytes(bytes).read(
+        [&](auto profile) { return add("profiles", key, to_map(profile.getDevices())); });
   });
   return out;
 }

@@ -60,9 +60,9 @@ bool is_custom_disk(const config_map& device);
 /// Whether a device of an instance or a profile of that project is this volume.
 bool is_disk_of(const snapshot& records, std::string_view project, const config_map& device, const volume_place& where);
 
-/// Instances and profiles that have volumes of the pool as disks, as `used_by` shows them, by the volume's key. Looks
-/// at all of them. The server, as a user, is "/1.0".
-std::map<std::string, std::vector<std::string>> users_of_volumes(const snapshot& from, std::string_view pool);
+/// The instances and profiles that have the volume, as `used_by` shows them: once for each disk. The server, as a user,
+/// is "/1.0".
+std::vector<std::string> users_of_volume(const snapshot& from, const volume_place& where);
 
 /// The instance or custom volume whose volume that is, as steps name it.
 std::optional<record_key> record_of_volume(const snapshot& records, std::string_view pool, std::string_view volume);

@@ -27,7 +27,7 @@ std::map<std::string, volume_record> attached_volumes(const snapshot& records, c
 
 bool is_exclusive(const snapshot& records, const instance_and_snapshot& of, const volume_place& where) {
   auto own = url_of_in("instances", of.project, of.instance);
-  return std::ranges::all_of(users_of_volumes(records, where.pool)[where.key()],
+  return std::ranges::all_of(users_of_volume(records, where),
                              [&](auto& user) { return user == own || user.starts_with("/1.0/profiles/"); });
 }
 

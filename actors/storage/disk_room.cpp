@@ -1,6 +1,7 @@
 #include "actors/storage/disk_room.hpp"
 
 #include "actors/projects/project_limits.hpp"
+#include "actors/projects/project_totals.hpp"
 #include "actors/records/project_homes.hpp"
 #include "runtime/base/size.hpp"
 #include "runtime/base/uuid.hpp"
@@ -27,7 +28,7 @@ uint64_t image_bytes(const snapshot& from, std::string_view project) {
 uint64_t room_for_image(const snapshot& from, std::string_view project) {
   auto most = parse_size(get(project_config(from, project), "limits.disk"));
   if (!most) return UINT64_MAX;
-  auto taken = use_of_project(from, project, [](std::string_view) { return false; }).disk + image_bytes(from, project);
+  auto taken = use_of_project(from, project).disk + image_bytes(from, project);
   return *most > taken ? *most - taken : 0;
 }
 
@@ -38,7 +39,7 @@ uint64_t room_for_volume(const snapshot& from, std::string_view project, const s
     auto most = parse_size(get(config, limit)).value_or(UINT64_MAX);
     return most > taken ? most - taken : 0;
   };
-  auto use = use_of_project(from, project, [](std::string_view) { return false; });
+  auto use = use_of_project(from, project);
   return std::min(left("limits.disk", use.disk), left("limits.disk.pool." + pool, use.pools[pool]));
 }
 

@@ -4,6 +4,7 @@
 #include "actors/config/server_keys.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/projects/project_limits.hpp"
+#include "actors/projects/project_totals.hpp"
 #include "actors/records/caller.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
@@ -228,8 +229,7 @@ outcome<void> check_trash_holds(const snapshot& records, const std::set<record_k
     auto project = find_project(records, of.second.substr(0, of.second.find('/')));
     auto bytes = records.get(of.first, of.second);
     if (!bytes || !is_limited(project.config)) continue;
-    if (!sums.contains(project.name))
-      sums[project.name] = use_of_project(records, project.name, [](std::string_view) { return false; });
+    if (!sums.contains(project.name)) sums[project.name] = use_of_project(records, project.name);
     auto pool_of = [](auto record) { return text(record.getPool()); };
     auto pool = of.first == table::instances ? spec_record::from_bytes(*bytes).read(pool_of)
                                              : volume_record::from_bytes(*bytes).read(pool_of);

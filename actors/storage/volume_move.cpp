@@ -4,6 +4,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/project_shares.hpp"
 #include "actors/records/shared_pools.hpp"
 #include "actors/storage/volume_backup.hpp"
@@ -61,8 +62,7 @@ template <class Schema>
 outcome<void> rewrite_devices(batch& into, const snapshot& records, const volume_move& move, table where,
                               const std::string& type) {
   outcome<void> allowed;
-  records.scan(where, "", [&](std::string_view key, std::string_view bytes) {
-    if (bytes.find(move.from.name) == bytes.npos) return true;
+  auto visit = [&](std::string_view key, std::string_view bytes) {
     auto record = message<Schema>::from_bytes(bytes);
     std::string project{key.substr(0, key.find('/'))}, name{key.substr(project.size() + 1)};
     auto devices = record.read([](auto r) { return to_map(r.getDevices()); });
@@ -79,7 +79,8 @@ outcome<void> rewrite_devices(batch& into, const snapshot& records, const volume
       allowed = fail(fault::forbidden, "Renaming or moving a volume that is in use requires permission to edit the "
                                        "instances and profiles that name it");
     return allowed.has_value();
-  });
+  };
+  scan_possible_users(records, where, {table::custom_volumes, move.from.key()}, visit);
   return allowed;
 }
 
@@ -88,7 +89,7 @@ outcome<void> rewrite_devices(batch& into, const snapshot& records, const volume
 outcome<void> check_profile_users(const snapshot& records, const volume_move& move, const batch& rewritten) {
   expander before{records}, after{records, rewritten.writes};
   bool follow = true;
-  records.scan(table::instances, "", [&](std::string_view, std::string_view bytes) {
+  auto visit = [&](std::string_view, std::string_view bytes) {
     spec_record::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
       auto wanted = before(spec).devices, got = after(spec).devices;
       move.rewrite(records, view(spec.getProject()), wanted);
@@ -96,7 +97,9 @@ outcome<void> check_profile_users(const snapshot& records, const volume_move& mo
       follow = got == wanted;
     });
     return follow;
-  });
+  };
+  // In any project: an instance in one with its own volumes must not follow.
+  scan_candidates(records, table::instances, mention_of({table::custom_volumes, move.from.key()}), "", visit);
   if (follow) return {};
   return fail(fault::in_use, "The storage volume is still in use by a profile that projects with different volumes "
                              "share; remove the device from the profile first");

@@ -78,10 +78,9 @@ outcome<void> check_not_on_other_member(const snapshot& records, const volume_pl
 }
 
 outcome<void> check_volume_unused(const snapshot& records, const volume_place& where) {
-  auto users = users_of_volumes(records, where.pool);
-  auto at = users.find(where.key());
-  if (at == users.end()) return {};
-  return fail(fault::in_use, "The storage volume is still in use by " + at->second.front(), at->second.front());
+  auto users = users_of_volume(records, where);
+  if (users.empty()) return {};
+  return fail(fault::in_use, "The storage volume is still in use by " + users.front(), users.front());
 }
 
 outcome<void> check_no_running_user(const snapshot& records, const volume_place& of) {

@@ -1,9 +1,9 @@
 #include "actors/store/placement_changes.hpp"
 
 #include "actors/records/expander.hpp"
+#include "actors/records/mention_index.hpp"
 
 #include <algorithm>
-#include <set>
 
 namespace troupe {
 namespace {
@@ -48,18 +48,12 @@ std::vector<placement_change> placement_changes(const snapshot& records, const b
   }
   join_renames(out);
   std::erase_if(out, changes_nothing);
-  std::set<std::string, std::less<>> profiles;
-  for (auto& one : what.writes)
-    if (one.where == table::profiles) profiles.insert(one.key.substr(one.key.find('/') + 1));
-  if (profiles.empty()) return out;
-  records.scan(table::instances, "", [&](std::string_view key, std::string_view record) {
-    auto names = spec_record::from_bytes(record).read([](auto spec) { return to_vector(spec.getProfiles()); });
-    if (written.contains(key) || std::ranges::none_of(names, [&](auto& name) { return profiles.contains(name); }))
-      return true;
+  for (const auto& key : users_of_written_profiles(records, what.writes)) {
+    if (written.contains(key)) continue;
+    auto record = records.get(table::instances, key).value();
     placement_change change{placed_in(before, key, record), placed_in(after, key, record)};
     if (!changes_nothing(change)) out.push_back(std::move(change));
-    return true;
-  });
+  }
   return out;
 }
 

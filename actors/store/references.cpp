@@ -3,7 +3,7 @@
 #include "actors/access/entities.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/members.hpp"
-#include "actors/records/missing_profiles.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/placement_groups.hpp"
 #include "actors/resources/device_references.hpp"
 #include "messages/certificate.capnp.h"
@@ -246,8 +246,7 @@ private:
       if (was && one.where == table::instances && !check_there(now, had)) add_volumes_of_snapshots(one.key, had);
       if (auto good = check_there(now, had); !good) return good;
     }
-    bool has_users = one.where == table::profiles && (was || profiles_may_be_missing(records_));
-    return has_users ? check_users(one) : outcome<void>{};
+    return one.where == table::profiles ? check_users(one) : outcome<void>{};
   }
 
   /// A restore may bring back the disk of a volume that has been deleted since.
@@ -280,13 +279,8 @@ private:
     outcome<void> good;
     auto slash = profile.key.find('/');
     auto home = profile.key.substr(0, slash), name = profile.key.substr(slash + 1);
-    records_.scan(table::instances, "", [&](std::string_view key, std::string_view bytes) {
-      bool uses = message<schema::InstanceSpec>::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
-        auto profiles = to_vector(spec.getProfiles());
-        return std::find(profiles.begin(), profiles.end(), name) != profiles.end() &&
-               home_of(records_, view(spec.getProject()), feature::profiles) == home;
-      });
-      if (uses) good = check_there(of_instance(after_, key, bytes), of_instance(before_, key, bytes));
+    scan_profile_users(records_, home, name, "", [&](std::string_view key, std::string_view bytes) {
+      good = check_there(of_instance(after_, key, bytes), of_instance(before_, key, bytes));
       return good.has_value();
     });
     return good;
@@ -295,24 +289,44 @@ private:
   /// The leader of a cluster judges for all members, and its own tables say nothing about theirs.
   bool is_judged_here(table where) const { return row_of(where).where == scope::cluster || !is_clustered(records_); }
 
-  /// Who is written by the batch itself has been asked above.
+  /// The records that the batch itself writes have been checked above.
   outcome<void> check_unnamed(const std::set<place>& gone) {
     for (auto& each : gone)
       for (auto& row : inside())
-        if (row.in == each.first && is_judged_here(row.what))
-          if (auto good = ask_all(row.what, each.second + '/', [&](auto, auto) { return &each; }); !good) return good;
-    table_set tables;
-    for (auto& each : gone) tables |= set_of({each.first});
-    for (auto& row : names()) {
-      auto named = [&](std::string_view key, std::string_view bytes) -> const place* {
-        auto held = row.names(after_, key, bytes).holds; // the batch may change an instance's profile
-        auto at = std::find_if(gone.begin(), gone.end(), [&](auto& each) { return held.contains(each); });
-        return at == gone.end() ? nullptr : &*at;
-      };
-      if ((row.held & tables).any())
-        if (auto good = ask_all(row.what, "", named); !good) return good;
-    }
+        if (row.in == each.first && is_judged_here(row.what)) TRY(check_empty(each, row.what));
+    for (auto& row : names()) TRY(check_not_held(row, gone));
     return {};
+  }
+
+  outcome<void> check_empty(const place& gone, table contents) const {
+    outcome<void> good;
+    records_.scan(contents, gone.second + '/', [&](std::string_view key, std::string_view) {
+      if (!is_written(contents, key)) good = refuse(gone, contents, key);
+      return good.has_value();
+    });
+    return good;
+  }
+
+  outcome<void> check_not_held(const naming_row& row, const std::set<place>& gone) {
+    outcome<void> good;
+    record_visitor check = [&](std::string_view key, std::string_view bytes) {
+      if (is_written(row.what, key)) return true;
+      for (const auto& held : row.names(after_, key, bytes).holds)
+        if (good && gone.contains(held)) good = refuse(held, row.what, key);
+      return good.has_value();
+    };
+    bool may_hold = false;
+    for (const auto& each : gone) {
+      if (!has(row.held, each.first)) continue;
+      may_hold = true;
+      if (good) scan_possible_users(records_, row.what, each, check);
+      if (!has_mentions_of(row.what, each.first)) return good; // all records were checked
+    }
+    // The index does not have what the batch adds to the profiles of instances.
+    if (may_hold && row.what == table::instances)
+      for (const auto& key : users_of_written_profiles(records_, what_.writes))
+        if (good) check(key, records_.get(row.what, key).value());
+    return good;
   }
 
   static tl::unexpected<error> refuse(const place& gone, table where, std::string_view key) {
@@ -322,22 +336,47 @@ private:
                 url_of_record(where, key));
   }
 
-  /// `named(key, bytes)`: which of those that go the record names, or nullptr.
-  template <class Named>
-  outcome<void> ask_all(table where, const std::string& beginning, const Named& named) const {
-    outcome<void> good;
-    records_.scan(where, beginning, [&](std::string_view key, std::string_view bytes) {
-      if (is_written(where, key)) return true;
-      if (const place* it = named(key, bytes)) good = refuse(*it, where, key);
-      return good.has_value();
-    });
-    return good;
-  }
-
   const snapshot& records_;
   const batch& what_;
   expander before_, after_;
   bool takes_; // what was there may not be there now
+};
+
+/// Reads a table without mentions only once, however many keys it is asked for.
+class user_finder {
+public:
+  user_finder(const snapshot& records, table held) : expand_{records}, held_{held} {
+    for (auto& row : names())
+      if (has(row.held, held) && !has_mentions_of(row.what, held))
+        records.scan(row.what, "", collect(row, scanned_[row.what]));
+  }
+
+  std::vector<std::string> operator()(const std::string& key) {
+    std::vector<std::string> out;
+    for (auto& row : names()) {
+      if (!has(row.held, held_)) continue;
+      urls_by_key found;
+      bool is_scanned = scanned_.contains(row.what);
+      if (!is_scanned) scan_possible_users(expand_.records(), row.what, {held_, key}, collect(row, found));
+      std::ranges::copy((is_scanned ? scanned_[row.what] : found)[key], std::back_inserter(out));
+    }
+    return out;
+  }
+
+private:
+  using urls_by_key = std::map<std::string, std::vector<std::string>>;
+
+  record_visitor collect(const naming_row& row, urls_by_key& into) {
+    return [this, &row, &into](std::string_view key, std::string_view bytes) {
+      for (auto& [where, target] : row.names(expand_, key, bytes).holds)
+        if (where == held_) into[target].push_back(url_of_record(row.what, key));
+      return true;
+    };
+  }
+
+  expander expand_;
+  table held_;
+  std::map<table, urls_by_key> scanned_;
 };
 
 } // namespace
@@ -358,18 +397,7 @@ reference_ties ties_of(const batch& what) {
   return out;
 }
 
-user_lookup users_by_references(const snapshot& records, table held) {
-  std::map<std::string, std::vector<std::string>> urls;
-  expander expand{records};
-  for (auto& row : names())
-    if (has(row.held, held))
-      records.scan(row.what, "", [&](std::string_view key, std::string_view bytes) {
-        for (auto& [where, target] : row.names(expand, key, bytes).holds)
-          if (where == held) urls[target].push_back(url_of_record(row.what, key));
-        return true;
-      });
-  return [urls = std::move(urls)](const std::string& key) mutable { return urls[key]; };
-}
+user_lookup users_by_references(const snapshot& records, table held) { return user_finder{records, held}; }
 
 outcome<void> check_references(const snapshot& records, const batch& what) {
   return judge_of_references{records, what}();

@@ -22,7 +22,7 @@ reference_ties ties_of(const batch& what);
 /// in_use: somebody names what it takes away.
 outcome<void> check_references(const snapshot& records, const batch& what);
 
-/// Finds the records that hold a record of the table.
+/// Finds the records that hold a record of the table. `records` must outlive the result.
 user_lookup users_by_references(const snapshot& records, table held);
 
 } // namespace troupe

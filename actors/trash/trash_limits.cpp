@@ -1,6 +1,7 @@
 #include "actors/trash/trash_limits.hpp"
 
 #include "actors/projects/project_limits.hpp"
+#include "actors/projects/project_totals.hpp"
 
 namespace troupe {
 namespace {
@@ -10,7 +11,7 @@ public:
   project_share(const snapshot& records, const std::string& project) {
     if (!project.empty()) project_ = find_project(records, project);
     std::erase_if(project_.config, [](auto& entry) { return !entry.first.starts_with("limits.disk"); });
-    if (!project_.config.empty()) used_ = use_of_project(records, project, [](std::string_view) { return false; });
+    if (!project_.config.empty()) used_ = use_of_project(records, project);
   }
 
   /// Null: the entry fits, and counts from now on.

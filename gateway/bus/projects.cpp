@@ -1,5 +1,6 @@
 #include "actors/projects/network_limit.hpp"
 #include "actors/projects/project_limits.hpp"
+#include "actors/projects/project_totals.hpp"
 #include "actors/records/usage_totals.hpp"
 #include "gateway/bus/ask.hpp"
 #include "gateway/bus/methods.hpp"
@@ -47,7 +48,7 @@ kj::Promise<void> measure_project(const call_ptr& c) {
       c, [project = project_of(c, c->with().db.read()), &with = c->with()]() -> outcome<message<results>> {
         auto records = with.db.read();
         auto [name, config] = project.read([](auto p) { return std::pair{text(p.getName()), to_map(p.getConfig())}; });
-        auto states = limit_states(config, use_of_project(records, name, [](std::string_view) { return false; }));
+        auto states = limit_states(config, use_of_project(records, name));
         states.push_back(network_limit(records, name, config));
         auto own_shares = share_states(with, records, {name, config});
         auto totals = usage_totals_of(records, name);

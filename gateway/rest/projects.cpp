@@ -1,5 +1,6 @@
 #include "actors/projects/network_limit.hpp"
 #include "actors/projects/project_limits.hpp"
+#include "actors/projects/project_totals.hpp"
 #include "actors/records/usage_totals.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
@@ -23,7 +24,7 @@ std::string state_json(const services& with, const snapshot& records, const proj
   auto [name, config] = project.read([](schema::ProjectSpec::Reader p) {
     return std::pair{text(p.getName()), to_map(p.getConfig())};
   });
-  auto sum = use_of_project(records, name, [](std::string_view) { return false; });
+  auto sum = use_of_project(records, name);
   auto states = limit_states(config, sum);
   states.push_back(network_limit(records, name, config));
   json_list totals;

@@ -6,6 +6,7 @@
 #include "actors/messaging/pool_drivers.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/projects/project_limits.hpp"
+#include "actors/projects/project_totals.hpp"
 #include "actors/records/instance_lifecycle.hpp"
 #include "actors/records/leases.hpp"
 #include "backends/storage/storage_driver.hpp"
@@ -230,7 +231,7 @@ private:
     if (auto at = by_project_.find(name); at != by_project_.end()) at->second.fill(into.initInstances());
     auto config = project_config(records_, name);
     if (!is_limited(config) || !who_.may("can_view", the_project(name))) return;
-    auto limits = limit_states(config, use_of_project(records_, name, [](std::string_view) { return false; }));
+    auto limits = limit_states(config, use_of_project(records_, name));
     std::erase_if(limits, [](const limit_state& one) { return one.limit < 0; });
     auto list = into.initLimits(count(limits));
     for (unsigned i = 0; i < list.size(); ++i) {

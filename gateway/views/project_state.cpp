@@ -2,6 +2,7 @@
 
 #include "actors/projects/firewall_share.hpp"
 #include "actors/records/project_shares.hpp"
+#include "actors/records/record_counts.hpp"
 
 namespace troupe {
 

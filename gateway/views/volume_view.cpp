@@ -33,15 +33,16 @@ void visit_instance(const snapshot& records, const std::string& pool, schema::In
     });
 }
 
+void visit_custom_volume(const snapshot& records, const volume_record& volume, const volume_visitor& visit) {
+  visit(volume, users_of_volume(records, place_of(volume)));
+  for (auto& taken : snapshots_of(records, place_of(volume))) visit(as_volume(volume, taken), {});
+}
+
 void each_custom_volume(const snapshot& records, const std::string& pool, const std::string& project,
                         const volume_visitor& visit) {
-  std::optional<std::map<std::string, std::vector<std::string>>> users;
   auto prefix = home_of(records, project, feature::volumes) + '/' + pool + '/';
-  records.scan(table::custom_volumes, prefix, [&](std::string_view key, std::string_view bytes) {
-    if (!users) users = users_of_volumes(records, pool);
-    auto volume = volume_record::from_bytes(bytes);
-    visit(volume, (*users)[std::string{key}]);
-    for (auto& taken : snapshots_of(records, place_of(volume))) visit(as_volume(volume, taken), {});
+  records.scan(table::custom_volumes, prefix, [&](std::string_view, std::string_view bytes) {
+    visit_custom_volume(records, volume_record::from_bytes(bytes), visit);
     return true;
   });
 }
@@ -86,7 +87,11 @@ std::optional<volume_and_users> find_shown_volume(const snapshot& records, const
   auto keep = [&](const volume_record& volume, const std::vector<std::string>& users) {
     if (volume.read([&](auto v) { return view(v.getName()) == name; })) found.emplace(volume, users);
   };
-  if (!is_root_volume_type(type)) {
+  if (type == "custom") {
+    volume_place where{home_of(records, project, feature::volumes), pool, std::string{name.substr(0, name.find('/'))}};
+    if (auto volume = find_volume(records, where)) visit_custom_volume(records, *volume, keep);
+    if (found) found->first = as_located(records, found->first);
+  } else if (!is_root_volume_type(type)) {
     each_volume(records, pool, project, type, keep);
   } else if (auto instance = instance_of_volume(records, project, type, name.substr(0, name.find('/')))) {
     instance->read([&](auto spec) { visit_instance(records, pool, spec, keep); });

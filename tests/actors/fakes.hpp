@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/store/database.hpp"
 #include "backends/instance/instance_driver.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
 #include "backends/storage/pool_volumes.hpp"
@@ -33,7 +34,7 @@ struct folder {
 };
 
 inline std::unique_ptr<store> open_db(const std::string& path) {
-  auto opened = store::open(path, "m1");
+  auto opened = open_database(path, "m1");
   REQUIRE(opened);
   return std::move(*opened);
 }

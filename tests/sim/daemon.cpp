@@ -4,6 +4,7 @@
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/readiness.hpp"
+#include "actors/store/database.hpp"
 #include "backends/image/image_store.hpp"
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/migration/transfers.hpp"
@@ -66,7 +67,7 @@ struct actor_config : caf::actor_system_config {
 };
 
 std::unique_ptr<store> open_store(const host& on) {
-  auto opened = store::open(on.directory, on.name, {.map_bytes = 256 << 20});
+  auto opened = open_database(on.directory, on.name, {.map_bytes = 256 << 20});
   require(opened.has_value(),
           "The database of " + on.name + " does not open: " + (opened ? "" : opened.error().message));
   require(make_first_records(**opened));

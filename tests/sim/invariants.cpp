@@ -13,6 +13,8 @@
 #include "actors/records/volume_records.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_snapshots.hpp"
+#include "actors/store/database.hpp"
+#include "persist/index_upkeep.hpp"
 #include "persist/origins.hpp"
 #include "tests/sim/ceph.hpp"
 #include "tests/sim/client.hpp"
@@ -195,6 +197,9 @@ void check_final_state(const request_log& requests) {
   for (auto* each : std::span{hosts()}.first(3)) check_events(*each, requests, was_forced);
   for (auto* each : remaining_members())
     for (const auto* pool : {local_pool, shared_pool}) check_volumes(*each, pool);
+  for (auto* each : remaining_members())
+    require(index_corrections(record_index(), records_of(*each)).empty(),
+            "The index of " + each->name + " differs from its records");
   if (!was_forced) check_kept_instances_run(requests);
   for (auto* each : remaining_members()) stop_all_instances(*each);
 }

@@ -2,6 +2,7 @@
 
 #include "actors/events/event_log.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/store/database.hpp"
 #include "actors/store/store.hpp"
 #include "backends/image/image_store.hpp"
 #include "backends/instance/instance_driver.hpp"
@@ -76,7 +77,7 @@ struct stage {
 
   /// `events_before`: committed before any actor runs.
   explicit stage(int events_before = 0, std::string where = make_folder()) : folder{std::move(where)} {
-    auto opened = store::open(folder, "m1");
+    auto opened = open_database(folder, "m1");
     if (!opened) throw std::runtime_error{opened.error().message};
     db = std::move(*opened);
     with.emplace(services{system, io, blocking, *db, driver, driver, images, {}, "m1", {}});

@@ -1,6 +1,7 @@
 #include "actors/cluster/healing.hpp"
 
 #include "actors/records/leases.hpp"
+#include "actors/store/database.hpp"
 #include "backends/instance/fence/fence.hpp"
 #include "tests/support/catch.hpp"
 #include "tests/support/scratch.hpp"
@@ -30,7 +31,7 @@ struct leader_records {
   bool is_revoked() const { return troupe::is_revoked(find_lease(db->read(), 2)); }
 
   test::scratch home;
-  std::unique_ptr<store> db = std::move(*store::open(home.path, "host"));
+  std::unique_ptr<store> db = std::move(*open_database(home.path, "host"));
   lease_watch watch;
   uint64_t renewals = 0;
 };

@@ -5,6 +5,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/operation_view.hpp"
 #include "actors/records/records.hpp"
+#include "actors/store/database.hpp"
 #include "tests/support/catch.hpp"
 #include "tests/support/event_stage.hpp"
 #include "tests/support/scratch.hpp"
@@ -18,7 +19,7 @@ using namespace troupe;
 namespace {
 
 struct member_log {
-  explicit member_log(member_id id) : db{std::move(*store::open(home.path, "host"))} {
+  explicit member_log(member_id id) : db{std::move(*open_database(home.path, "host"))} {
     happen("before it joined");
     commit({{}, {{table::meta, own_member_key, std::to_string(id)}}});
     db->set_origin(id, "m" + std::to_string(id));

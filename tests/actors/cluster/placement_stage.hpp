@@ -3,6 +3,7 @@
 #include "actors/cluster/placement.hpp"
 #include "actors/cluster/placement_records.hpp"
 #include "actors/records/placement_groups.hpp"
+#include "actors/store/database.hpp"
 #include "actors/store/member_references.hpp"
 #include "actors/store/placement_upkeep.hpp"
 #include "messages/try.hpp"
@@ -12,7 +13,7 @@ namespace troupe::test {
 /// The database of a cluster's leader, with members m1, m2 and so on, a pool, a network and a default profile.
 struct placement_stage {
   placement_stage(const std::string& directory, member_id members, int64_t memory)
-      : db{std::move(*store::open(directory, "host"))} {
+      : db{std::move(*open_database(directory, "host"))} {
     auto pool = put(table::pools, "local", message<schema::PoolSpec>{});
     auto network = put(table::networks, "default/br0", message<schema::NetworkSpec>{});
     batch all{{},

@@ -1,6 +1,7 @@
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/membership.hpp"
 #include "actors/records/location.hpp"
+#include "actors/store/database.hpp"
 #include "tests/support/catch.hpp"
 #include "tests/support/scratch.hpp"
 
@@ -8,7 +9,7 @@ using namespace troupe;
 
 TEST_CASE("a member that is removed by force is shut out before its instances are forgotten") {
   test::scratch home;
-  auto db = std::move(*store::open(home.path, "host"));
+  auto db = std::move(*open_database(home.path, "host"));
   auto commit = [&](const batch& what) { REQUIRE(db->commit_later({&what, 1}).front()); };
   commit({{}, {{table::meta, own_member_key, "1"}}});
   for (member_id id : {1U, 2U})

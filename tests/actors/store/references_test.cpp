@@ -111,6 +111,13 @@ struct realm {
 
 } // namespace
 
+TEST_CASE("a network cannot be deleted by the batch that gives it to an instance through a profile") {
+  realm here{{network("n"), profile("default/p"), instance("default/c", {"p"})}};
+  REQUIRE(here.judge({erase(table::networks, "default/n")}).empty());
+  REQUIRE(here.judge({erase(table::networks, "default/n"), profile("default/p", card_by_parent)}) ==
+          R"(Network "n" is currently in use by instance "c")");
+}
+
 TEST_CASE("what a record names is there when it is written, and does not go while it is named") {
   struct row {
     std::string words;

@@ -1,3 +1,4 @@
+#include "actors/store/database.hpp"
 #include "gateway/trust/trust.hpp"
 #include "tests/gateway/tls_raw_client.hpp"
 
@@ -153,7 +154,7 @@ TEST_CASE("an identity that comes when everything has ended is nobody's") {
 
 TEST_CASE("trust behind STARTTLS never falls back to the rights of the socket's peer") {
   scratch_dir dir;
-  auto opened = store::open(dir.path, "m1");
+  auto opened = open_database(dir.path, "m1");
   REQUIRE(opened);
   starttls_fixture fixture{[&db = **opened](http_request request, responder answer) {
     auto found = caller_of(request.peer, db.read());
