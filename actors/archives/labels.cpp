@@ -15,6 +15,11 @@ constexpr std::chrono::seconds first_look_after{3}; // the start of a daemon has
 constexpr std::chrono::minutes again_after{5};      // what failed: a pool may not have been there
 constexpr size_t records_at_once = 100;             // one view of the database is not held for long
 
+// One change of a profile, network or project can outdate thousands of labels. They are rewritten in portions, so that
+// they neither occupy a CPU nor delay the labels of new volumes.
+constexpr size_t portion_labels = 64;
+constexpr std::chrono::milliseconds portion_pause{250};
+
 using keys = std::set<record_key>;
 
 struct labels_data {
@@ -23,11 +28,15 @@ struct labels_data {
   keys due, failed = {};
   std::string told = {}; // why
   bool writing = false;
+  keys backlog = {};          // the users of changed profiles, networks and projects
+  record_key last_taken = {}; // from the backlog; further changes must not starve its end
+  bool pausing = false;
 };
 using labels_ptr = std::shared_ptr<labels_data>;
 
 struct look_at_all {};      // INTERNAL
 struct try_failed_again {}; // INTERNAL
+struct end_pause {};        // INTERNAL
 
 void add_all(keys& out, const snapshot& records, table where, const std::string& beginning = "") {
   records.scan(where, beginning, [&](std::string_view key, std::string_view) {
@@ -57,11 +66,12 @@ void add_with_resource(keys& out, const snapshot& records, const record_key& of)
       out.insert(*live);
 }
 
-keys with_users(const snapshot& records, const keys& changed) {
+/// The records whose labels are due now. Those that only share a changed record are added to `users`.
+keys labelled_records(const snapshot& records, const keys& changed, keys& users) {
   keys out;
   for (auto& each : changed)
     if (each.first == table::profiles || each.first == table::networks || each.first == table::projects)
-      add_users(out, records, each);
+      add_users(users, records, each);
     else if (each.first == table::trash)
       add_with_resource(out, records, each);
     else
@@ -72,6 +82,7 @@ keys with_users(const snapshot& records, const keys& changed) {
 struct writing_result {
   keys failed;
   std::string why; // the first of many that have the same cause
+  keys users;      // for the backlog
 };
 
 void write_label(const services& with, const record_key& of, const label& what, writing_result& result) {
@@ -97,7 +108,7 @@ void write_trash_labels(const services& with, const record_key& of, writing_resu
 
 writing_result write_labels(const services& with, const keys& changed) {
   writing_result result;
-  auto due = with_users(with.db.read(), changed);
+  auto due = labelled_records(with.db.read(), changed, result.users);
   for (auto& each : due)
     if (each.first == table::trash) write_trash_labels(with, each, result);
   for (auto at = due.begin(); at != due.end();) {
@@ -131,7 +142,19 @@ void note_failed(const labels_ptr& me, const writing_result& done) {
   me->failed.insert(done.failed.begin(), done.failed.end());
 }
 
+void take_portion(labels_data& me) {
+  if (me.pausing || me.backlog.empty()) return;
+  for (size_t taken = 0; taken < portion_labels && !me.backlog.empty(); ++taken) {
+    auto next = me.backlog.upper_bound(me.last_taken);
+    me.last_taken = me.backlog.extract(next == me.backlog.end() ? me.backlog.begin() : next).value();
+    me.due.insert(me.last_taken);
+  }
+  me.pausing = true;
+  send_later(me.self, portion_pause, end_pause{});
+}
+
 void write_due(const labels_ptr& me) {
+  if (!me->writing) take_portion(*me);
   if (me->writing || me->due.empty()) return;
   me->writing = true;
   on_blocking_thread(
@@ -142,6 +165,7 @@ void write_due(const labels_ptr& me) {
       [me](const outcome<writing_result>& done) {
         me->writing = false;
         if (done) note_failed(me, *done);
+        if (done) me->backlog.insert(done->users.begin(), done->users.end());
         write_due(me);
       });
 }
@@ -172,6 +196,10 @@ handlers label_keeping(caf::event_based_actor* self, services& with) {
         write_due(me);
       },
       [me](look_at_all) { bring_up_to_date(me); },
+      [me](end_pause) {
+        me->pausing = false;
+        write_due(me);
+      },
       [me](try_failed_again) {
         me->due.merge(std::exchange(me->failed, {}));
         write_due(me);
