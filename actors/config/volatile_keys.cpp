@@ -19,8 +19,15 @@ config_map seed_of(const config_map& config) {
   return out;
 }
 
+// Most instances of a list have the same map, and rendering it takes a tenth of their time.
 std::string idmap_text(const id_range& ids, std::string_view exceptions) {
-  return idmap_json(maps_of(ids, exceptions).value_or(id_maps{}));
+  thread_local std::tuple<uint32_t, uint32_t, std::string> last_arguments;
+  thread_local std::string last_text;
+  if (last_text.empty() || last_arguments != std::tie(ids.host, ids.size, exceptions)) {
+    last_text = idmap_json(maps_of(ids, exceptions).value_or(id_maps{}));
+    last_arguments = {ids.host, ids.size, std::string{exceptions}};
+  }
+  return last_text;
 }
 
 } // namespace

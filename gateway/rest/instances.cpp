@@ -3,16 +3,13 @@
 #include "actors/operations/operation_record.hpp"
 #include "gateway/apply/apply.hpp"
 #include "gateway/cluster/destination.hpp"
-#include "gateway/rest/all_projects.hpp"
 #include "gateway/rest/cluster/routes.hpp"
 #include "gateway/rest/migration.hpp"
 #include "gateway/rest/query_text.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
 #include "gateway/views/backup_file.hpp"
-#include "gateway/views/filter.hpp"
 #include "gateway/views/instance_view.hpp"
-#include "gateway/views/json_lists.hpp"
 #include "messages/config_key.hpp"
 
 #include <nlohmann/json.hpp>
@@ -26,53 +23,6 @@ std::optional<spec_record> spec_of(const rest_request& from, const snapshot& rec
   auto spec = load<schema::InstanceSpec>(records, table::instances, in_project(from.head->project, from.parameter(0)));
   if (!spec) reply_error(from, {fault::not_found, "Instance not found"});
   return spec;
-}
-
-// `instance-type` and the older collection names narrow a list.
-bool wanted_type(const rest_request& from, schema::InstanceType type) {
-  auto wanted = from.http->parameter("instance-type");
-  auto& collection = from.http->segments[1];
-  bool container = type == schema::InstanceType::CONTAINER;
-  if (collection == "virtual-machines" || wanted == "virtual-machine") return !container;
-  if (collection == "containers" || wanted == "container") return container;
-  return true;
-}
-
-outcome<std::string> list_instances(const rest_request& from) {
-  auto filter = list_filter::parse(from.http->parameter("filter"));
-  if (!filter) return tl::unexpected{filter.error()};
-  auto recursion = from.recursion();
-  bool all = is_true(from.http->parameter("all-projects"));
-  auto project = all ? std::string{} : from.head->project + "/";
-  auto collection = "/1.0/" + from.http->segments[1] + "/";
-  auto others = recursion == 2 ? measure_elsewhere(from.with(), project) : measured_elsewhere{};
-  auto records = from.with().db.read();
-  expander expand{records};
-  json_list list;
-  records.scan(table::instances, project, [&](std::string_view key, std::string_view bytes) {
-    auto slash = key.find('/');
-    entity thing{"instance", std::string{key.substr(0, slash)}, std::string{key.substr(slash + 1)}};
-    if (!from.head->who.may("can_view", thing)) return true;
-    if (recursion == 0 && filter->empty() && from.http->segments[1] != "virtual-machines") {
-      list.url(collection, all ? with_project({thing.project, thing.name}) : thing.name);
-      return true;
-    }
-    spec_record::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
-      if (!wanted_type(from, spec.getType())) return;
-      auto status = expand.members().status_of(spec);
-      std::string one;
-      if (!filter->empty() || recursion == 1) write_instance(one, expand, spec, status);
-      if (!filter->matches(one)) return;
-      if (recursion == 0)
-        list.url(collection, all ? with_project({thing.project, thing.name}) : thing.name);
-      else if (recursion == 1)
-        list.next() += one;
-      else
-        write_instance_full(list.next(), from.with(), expand, spec, status, others);
-    });
-    return true;
-  });
-  return std::move(list).take();
 }
 
 message<schema::UpdateInstance> with_conditions(const message<schema::UpdateInstance>& body, const std::string& etag,
@@ -114,10 +64,6 @@ void import_file(const rest_request& from) {
 }
 
 } // namespace
-
-void get_instances(const rest_request& from) {
-  reply_from_blocking_thread(from, [from] { return list_instances(from); });
-}
 
 void post_instances(const rest_request& from) {
   if (from.http->header("Content-Type") == "application/octet-stream") return import_file(from);

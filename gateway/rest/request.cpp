@@ -6,6 +6,7 @@
 #include "actors/records/members.hpp"
 #include "actors/records/visibility.hpp"
 #include "gateway/rest/access_entitlements.hpp"
+#include "gateway/rest/sync_envelope.hpp"
 #include "gateway/trust/refusals.hpp"
 #include "messages/json_text.hpp"
 #include "messages/percent.hpp"
@@ -16,10 +17,6 @@
 
 namespace troupe {
 namespace {
-
-constexpr std::string_view sync_begin =
-    R"({"type":"sync","status":"Success","status_code":200,"operation":"","error_code":0,"error":"","metadata":)";
-constexpr std::string_view sync_end = "}\n";
 
 std::string sync_envelope(std::string_view metadata) {
   std::string out{sync_begin};

@@ -433,6 +433,7 @@ constexpr std::string_view extension_names[] = {
     "troupe_overview",         // ours: see docs/reference/metrics.md
     "troupe_usage_history",    // ours: see docs/reference/metrics.md
     "troupe_token_expiry",     // ours: see docs/how-to/authentication.md
+    "troupe_pages",            // ours: see docs/reference/rest-api.md
 };
 
 } // namespace

@@ -98,8 +98,7 @@ outcome<list_filter> list_filter::parse(std::string_view text) {
   return out;
 }
 
-bool list_filter::holds(const term& t, const nlohmann::json& object) {
-  auto have = field_of(object, t.field);
+bool list_filter::holds(const term& t, const nlohmann::json* have) {
   bool equal = false;
   if (have && have->is_string())
     equal = text_matches(have->get_ref<const std::string&>(), t.value, t.pattern.get());
@@ -111,10 +110,18 @@ bool list_filter::holds(const term& t, const nlohmann::json& object) {
 }
 
 bool list_filter::matches(const std::string& text) const {
-  if (terms_.empty()) return true;
-  auto object = try_parse_json(text);
+  return matches([](std::string_view) { return std::optional<nlohmann::json>{}; }, [&] { return text; });
+}
+
+bool list_filter::matches(const field_lookup& known, const std::function<std::string()>& render) const {
+  std::optional<nlohmann::json> object;
+  auto is_met = [&](const term& t) {
+    if (auto value = known(t.field)) return holds(t, &*value);
+    if (!object) object.emplace(try_parse_json(render()));
+    return holds(t, field_of(*object, t.field));
+  };
   bool result = true;
-  for (auto& t : terms_) result = t.with_or ? result || holds(t, object) : result && holds(t, object);
+  for (auto& t : terms_) result = t.with_or ? result || is_met(t) : result && is_met(t);
   return result;
 }
 

@@ -2,8 +2,10 @@
 
 #include "messages/error.hpp"
 
+#include <functional>
 #include <memory>
 #include <nlohmann/json_fwd.hpp>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -24,6 +26,10 @@ public:
   bool empty() const noexcept { return terms_.empty(); }
   /// `object`: what REST shows, as JSON text.
   bool matches(const std::string& object) const;
+  /// Returns the value of a field such as "config.user.a": null if there is none, and nullopt if it does not know.
+  using field_lookup = std::function<std::optional<nlohmann::json>(std::string_view path)>;
+  /// Calls `render` for the object only if `known` leaves a field open.
+  bool matches(const field_lookup& known, const std::function<std::string()>& render) const;
 
 private:
   struct term {
@@ -31,7 +37,7 @@ private:
     std::string field, value;
     std::shared_ptr<const re2::RE2> pattern;
   };
-  static bool holds(const term& t, const nlohmann::json& object);
+  static bool holds(const term& t, const nlohmann::json* have);
   std::vector<term> terms_;
 };
 

@@ -19,13 +19,6 @@
 namespace troupe {
 namespace {
 
-// An instance that has said so is ready, which LXD shows as a state of its own.
-status_word shown_status(schema::InstanceStatus::Reader status) {
-  if (status.getState() == instance_state::RUNNING && status.getReady()) return {"Ready", 113};
-  auto& words = words_of(status.getState());
-  return {words.word, words.code};
-}
-
 void write_devices(std::string& out, const device_map& devices) {
   write_json_name(out, "expanded_devices");
   out += '{';
@@ -136,6 +129,12 @@ std::string host_name_of(const expansion& effective, const std::string& hwaddr) 
 }
 
 } // namespace
+
+status_word shown_status(schema::InstanceStatus::Reader status) {
+  if (status.getState() == instance_state::RUNNING && status.getReady()) return {"Ready", 113};
+  auto& words = words_of(status.getState());
+  return {words.word, words.code};
+}
 
 void write_instance(std::string& out, expander& expand, schema::InstanceSpec::Reader spec,
                     const status_record& status) {

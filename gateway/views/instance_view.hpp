@@ -3,12 +3,16 @@
 #include "actors/instances/instance.hpp"
 #include "actors/messaging/services.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/instance_lifecycle.hpp"
 #include "gateway/cluster/member_measures.hpp"
 #include "messages/instance.capnp.h"
 
 #include <string>
 
 namespace troupe {
+
+/// A running instance that has reported its readiness is "Ready", as in LXD.
+status_word shown_status(schema::InstanceStatus::Reader status);
 
 /// Everything of an instance that REST shows, from the records: appends the Instance object (recursion 1).
 void write_instance(std::string& out, expander& expand, schema::InstanceSpec::Reader spec, const status_record& status);

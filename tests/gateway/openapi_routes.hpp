@@ -72,6 +72,7 @@ constexpr parameter parameters[] = {
     {"all", "bool", "Include all stored operations"},
     {"limit", "integer", "The largest number of results"},
     {"after", "string", "Start after this operation ID or event number"},
+    {"after-name", "string", "Start after this name, or after PROJECT/NAME with all-projects", "after"},
     {"before", "integer", "Only the events below this number"},
     {"until", "time", "Only the events at or before this time"},
     {"types", "string", "Event types, separated by commas", "type"},
@@ -199,7 +200,7 @@ inline const std::vector<group> groups = {
         {"GET /{id}/websocket", "Open a websocket of an operation", "", "upgrade", "secret"},
     }},
     {"instances", "/1.0/instances", {
-        {"GET", "List the instances", "", "list:Instance", "all-projects filter instance-type entitlements"},
+        {"GET", "List the instances", "", "list:Instance", "all-projects filter instance-type entitlements limit after-name"},
         {"POST", "Create an instance, or import a backup", "CreateInstance", "async", "target X-LXD-name X-LXD-pool"},
         {"PUT", "Change the state of all instances", "InstancesPut", "async"},
     }},

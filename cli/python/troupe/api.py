@@ -657,9 +657,9 @@ class Api(Routes):
         """Issue a secret for downloading a private image."""
         return cast("Started", await self._send("POST", f"/1.0/images/{part(fingerprint)}/secret", None, {"project": project}, {"X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def get_instances(self, *, all_projects: bool | None = None, with_access_entitlements: str | None = None, filter: str | None = None, instance_type: str | None = None, project: str | None = None, recursion: int | None = 1) -> list[m.Instance]:
+    async def get_instances(self, *, after: str | None = None, all_projects: bool | None = None, with_access_entitlements: str | None = None, filter: str | None = None, instance_type: str | None = None, limit: int | None = None, project: str | None = None, recursion: int | None = 1) -> list[m.Instance]:
         """List the instances."""
-        return cast("list[m.Instance]", await self._send("GET", "/1.0/instances", None, {"all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "instance-type": instance_type, "project": project, "recursion": recursion}, {}))
+        return cast("list[m.Instance]", await self._send("GET", "/1.0/instances", None, {"after": after, "all-projects": all_projects, "with-access-entitlements": with_access_entitlements, "filter": filter, "instance-type": instance_type, "limit": limit, "project": project, "recursion": recursion}, {}))
 
     async def post_instances(self, body: m.CreateInstance | bytes | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, name: str | None = None, pool: str | None = None, x_troupe_if_plan: str | None = None, project: str | None = None, target: str | None = None) -> Started:
         """Create an instance, or import a backup."""
