@@ -1,8 +1,10 @@
 #include "cli/instances/columns.hpp"
 #include "cli/instances/filter.hpp"
+#include "cli/instances/instance_pages.hpp"
 #include "cli/instances/runs.hpp"
 #include "cli/list/location.hpp"
 #include "cli/remote/remote.hpp"
+#include "messages/try.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -46,14 +48,12 @@ outcome<void> run_list(const invocation& call) {
   if (letters.empty()) letters = std::string{everywhere ? "e" : ""} + (call.flag("--fast") ? "nsacPt" : usual);
   auto& format = call.text("--format");
   bool whole = format == "json" || format == "yaml" || wants_state(letters) || filter->needs_state();
-  auto recursion = std::string{"recursion="} + (whole ? "2" : "1");
-  auto all =
-      on->at.get(everywhere ? "/1.0/instances?all-projects=true&" + recursion : on->url("/1.0/instances", recursion));
-  if (!all) return tl::unexpected{all.error()};
-  if (call.text("--columns").empty() && comes_from_cluster(*on, *all)) letters += 'L';
-  auto shown = json::array();
-  for (auto& instance : *all)
+  auto shown = json::array(), first = json::array();
+  TRY(each_instance(*on, everywhere, whole ? 2 : 1, [&](json instance) {
+    if (first.empty()) first.push_back(instance);
     if (filter->matches(instance)) shown.push_back(std::move(instance));
+  }));
+  if (call.text("--columns").empty() && comes_from_cluster(*on, first)) letters += 'L';
   auto printed = print_list(with_columns, instance_columns(), shown);
   call.exit_code = with_columns.exit_code;
   return printed;
