@@ -11,6 +11,7 @@ const ui = await sources(
   "changes/differences",
   "editors/yaml",
   "live/instance_set",
+  "live/pages",
   "text/filter",
   "text/names",
   "text/open_metrics",
@@ -220,6 +221,17 @@ scene("the list ends as the server is, in whatever order events and answers come
     assert.deepEqual(set.instances, new Map([...server].map(([key, one]) => [`p/${key}`, one])));
   };
   return fc.assert(fc.asyncProperty(fc.scheduler(), changes, settles), { numRuns: 300 });
+});
+
+scene("a list is read whole, from a server with or without pages", async () => {
+  for (const count of [0, ui.pageSize - 1, ui.pageSize, ui.pageSize + 1, 2 * ui.pageSize]) {
+    const all = Array.from({ length: count }, (_, number) => `p/c${String(number).padStart(4, "0")}`);
+    const paged = (query) => all.filter((one) => one > (query.get("after") ?? "")).slice(0, query.get("limit"));
+    for (const answer of [paged, () => all]) {
+      const read = async (url) => answer(ui.partsOf(url).query);
+      assert.deepEqual(await ui.readPages(read, "/1.0/instances", (one) => one), all);
+    }
+  }
 });
 
 await curtain();

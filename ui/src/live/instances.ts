@@ -4,7 +4,8 @@ import { type ApiError, asApiError, get } from "../api/http";
 import type { Instance, ServerEvent } from "../api/types";
 import { partsOf, path, withQuery } from "../api/urls";
 import { pause } from "./clock";
-import { InstanceSet, type InstanceSource } from "./instance_set";
+import { InstanceSet, type InstanceSource, keyOf } from "./instance_set";
+import { readPages } from "./pages";
 import { about, useLive } from "./query";
 import { withRights } from "./session";
 import { connected, listen } from "./stream";
@@ -41,7 +42,8 @@ function sourceOf(project: string): InstanceSource {
     async all() {
       await rested;
       await connected();
-      const all = await get<Instance[]>(withRights(withQuery("/1.0/instances?recursion=1", scope), "instance"));
+      const url = withRights(withQuery("/1.0/instances?recursion=1", scope), "instance");
+      const all = await readPages<Instance>(get, url, (one) => (project === allProjects ? keyOf(one) : one.name));
       rested = pause(all.length); // a millisecond for each, so that a storm of events leaves time to draw
       return all;
     },
