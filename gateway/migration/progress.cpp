@@ -46,6 +46,13 @@ transfer_progress transfer_reporter::of_bytes() {
   };
 }
 
+terms_sink transfer_reporter::of_terms() {
+  return [self = shared_from_this()](const transfer_header& answer) {
+    self->show("migration_transport", answer.streams.empty() ? "rsync" : answer.streams);
+    if (!answer.fallback.empty()) self->show("migration_fallback", answer.fallback);
+  };
+}
+
 void transfer_reporter::show_memory(const std::string& instance, const memory_progress& now) {
   shows_memory_ = true;
   show(dirty_rate_key, std::to_string(now.dirty_rate));

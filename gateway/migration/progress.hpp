@@ -13,6 +13,8 @@ public:
 
   /// For one thread at a time.
   transfer_progress of_bytes();
+  /// Shows how the data travels, and why a faster way is not used.
+  terms_sink of_terms();
   void show_memory(const std::string& instance, const memory_progress& now);
   /// The guest has just been paused, or its container stopped.
   void note_pause();

@@ -26,13 +26,13 @@ std::string name_of_taken(const snapshot_record& taken) {
 }
 
 outcome<batch> receive_known_volume(transfer_link& from, store& db, storage_driver& driver, const step_act& act,
-                                    const std::string& rsync, const transfer_progress& progress) {
+                                    const receive_context& context) {
   volume_work at{db, std::string{act.arg("pool")}, driver, act.operation()};
-  volume_receiver receiver{from, at, act.step(), rsync, act.head->who};
+  volume_receiver receiver{from, at, act.step(), context, act.head->who};
   auto offers = TRY(receiver.read_offer()).snapshots;
   if (!act.arg("disk_holder").empty()) {
     TRY(receiver.answer({}));
-    return receiver.receive({}, progress).map([] { return batch{}; });
+    return receiver.receive({}).map([] { return batch{}; });
   }
   auto kept = TRY(validate_volume_offer(db.read(), act.step(), offers));
   std::vector<std::string> wanted;
@@ -45,17 +45,17 @@ outcome<batch> receive_known_volume(transfer_link& from, store& db, storage_driv
   auto list = "/config/VolumeSnapshots"_json_pointer;
   auto& described = index.contains(list) ? index[list] : none;
   auto snapshots = TRY(plan_received_snapshots(db.read(), act, offers, kept, described));
-  TRY(receiver.receive(snapshots.volumes, progress));
+  TRY(receiver.receive(snapshots.volumes));
   return std::move(snapshots.commit);
 }
 
 } // namespace
 
 outcome<received> receive_instance(transfer_link& from, store& db, storage_driver& driver, const step_act& act,
-                                   const std::string& rsync, const transfer_progress& progress) {
+                                   const receive_context& context) {
   auto step = act.step();
   volume_work at{db, std::string{act.arg("pool")}, driver, act.operation()};
-  volume_receiver receiver{from, at, step, rsync, act.head->who};
+  volume_receiver receiver{from, at, step, context, act.head->who};
   auto offer = TRY(receiver.read_offer());
   auto taken = act.arg("disk_holder").empty() ? TRY(judge_offer(db.read(), step, offer.snapshots))
                                               : std::vector<snapshot_record>{};
@@ -81,21 +81,21 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
     each = with_recorded_idmap(each, receiver.idmap_of(name_of_taken(each)));
     each = with_notes(each, notes.snapshots[name_of_taken(each)]);
   }
-  TRY(receiver.receive(snapshots, progress));
+  TRY(receiver.receive(snapshots));
   return received{std::move(taken), std::move(offer.snapshots), std::move(notes.own), std::move(offer.machine),
                   receiver.idmap_of("")};
 }
 
 // A volume that follows a running VM begins with its description, which a member of the same cluster does not need.
 outcome<batch> receive_custom_volume(transfer_link& from, store& db, storage_driver& driver, const step_act& act,
-                                     const std::string& rsync, const transfer_progress& progress) {
+                                     const receive_context& context) {
   constexpr size_t description_bytes_max = 1 << 20;
   auto said = act.arg("device").empty() ? "" : TRY(from.data().receive_part(header_time, description_bytes_max));
-  if (!is_true(act.arg("described"))) return receive_known_volume(from, db, driver, act, rsync, progress);
+  if (!is_true(act.arg("described"))) return receive_known_volume(from, db, driver, act, context);
   auto description = parse_json_text(said);
   if (!description) return fail(fault::invalid, "The other server's description of a volume cannot be parsed");
   auto [step, commit] = TRY(plan_described_volume(db.read(), act, *description));
-  auto snapshots = TRY(receive_known_volume(from, db, driver, {act.operation(), act.head, step}, rsync, progress));
+  auto snapshots = TRY(receive_known_volume(from, db, driver, {act.operation(), act.head, step}, context));
   std::ranges::move(snapshots.conditions, std::back_inserter(commit.conditions));
   std::ranges::move(snapshots.writes, std::back_inserter(commit.writes));
   return std::move(commit);

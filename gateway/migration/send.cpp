@@ -31,19 +31,26 @@ struct sent_volume {
   root_mount volume;
 };
 
-// The snapshots, and then the instance as it is at this moment. Empty if streams cannot hold them: a guest may have
-// nested subvolumes, or the snapshots may not descend from each other.
-outcome<std::vector<sent_volume>> volumes_for_streams(const outgoing& what) {
+struct stream_sources {
+  std::vector<sent_volume> volumes; // the snapshots, and then the instance as it is at this moment
+  std::string obstacle = {};        // why there are none, although the pool has streams
+};
+
+// Streams cannot hold every volume: a guest may have nested subvolumes, or snapshots may not descend from each other.
+outcome<stream_sources> volumes_for_streams(const outgoing& what) {
   auto* streams = what.driver->streams();
+  if (!streams) return stream_sources{};
+  if (what.live() || what.stops_late || what.is_attached)
+    return stream_sources{{}, "Streams cannot follow the changes of a running instance"};
   std::vector<sent_volume> out;
-  if (!streams || what.live() || what.stops_late || what.is_attached) return out;
   bool are_fixed = layout_of(what.kind()).is_instance; // custom snapshots that an older release took are writable
   for (auto& [offer, id] : what.snapshots)
     out.push_back({offer.name, TRY(are_fixed ? what.driver->use(id) : what.driver->use_copy(id))});
   out.push_back({"", TRY(what.driver->use_copy(what.volume))});
   for (size_t i = 0; i < out.size(); ++i)
-    if (!streams->check(out[i].volume, i > 0 ? &out[i - 1].volume : nullptr)) return std::vector<sent_volume>{};
-  return out;
+    if (auto fits = streams->check(out[i].volume, i > 0 ? &out[i - 1].volume : nullptr); !fits)
+      return stream_sources{{}, fits.error().message};
+  return stream_sources{std::move(out)};
 }
 
 outcome<std::string> idmap_of(const outgoing& what, const volume_id& id) {
@@ -52,11 +59,13 @@ outcome<std::string> idmap_of(const outgoing& what, const volume_id& id) {
   return disk_idmap_of(root, what.kind() == backup_kind::volume);
 }
 
-outcome<transfer_header> offer_of(const outgoing& what, bool has_streams) {
+outcome<transfer_header> offer_of(const outgoing& what) {
   TRY(what.driver->check_exportable(what.volume));
   for (auto& [offer, volume] : what.snapshots) TRY(what.driver->check_exportable(volume));
   transfer_header out;
-  if (has_streams) out.streams = what.driver->traits().streams;
+  auto sources = TRY(volumes_for_streams(what));
+  if (!sources.volumes.empty()) out.streams = what.driver->traits().streams;
+  out.fallback = sources.obstacle;
   out.compressed_streams = true;
   out.by_disk = layout_of(what.kind()).has_disk;
   out.index_version = index_version_max;
@@ -344,11 +353,18 @@ outcome<void> await_verdict(transfer_link& to, const outgoing& what) {
   return verdict;
 }
 
+// LXD and older releases do not say why they decline streams.
+std::string fallback_of(const transfer_header& offer, const transfer_header& answer) {
+  if (offer.streams.empty()) return offer.fallback;
+  bool is_unexplained = answer.streams.empty() && answer.fallback.empty();
+  return is_unexplained ? "The target has not accepted " + offer.streams + " streams" : answer.fallback;
+}
+
 /// The offer, the snapshots and the volume itself. Returns the answer to the offer.
 outcome<transfer_header> send_volumes(transfer_link& to, const outgoing& what, const std::string& rsync,
                                       const send_report& report) {
   auto& control = to.control();
-  auto offer = TRY(offer_of(what, !TRY(volumes_for_streams(what)).empty()));
+  auto offer = TRY(offer_of(what));
   if (!control.send(encode(offer))) return fail(fault::backend_failed, "The other server has closed the connection");
   auto reply = control.receive(header_time);
   if (!reply) return tl::unexpected{reply.error()};
@@ -361,6 +377,8 @@ outcome<transfer_header> send_volumes(transfer_link& to, const outgoing& what, c
   if (what.live() && !answer->mirrors && std::ranges::any_of(what.devices, is_further_disk))
     return fail(fault::unsupported, "The other server cannot receive a running VM that has more disks than its root "
                                     "disk; upgrade it, or stop the VM");
+  answer->fallback = fallback_of(offer, *answer);
+  report.agreed(*answer);
   if (answer->shares_disk) report.terms.shared.emplace_back(what.driver, what.volume);
   if (answer->moves || answer->refresh) TRY(report.moves(answer->refresh, answer->instance));
   if (bool may_be_lxd = !answer->confirmed;
@@ -370,7 +388,7 @@ outcome<transfer_header> send_volumes(transfer_link& to, const outgoing& what, c
   if (answer->index_version > 0)
     if (auto sent = send_index(to.data(), index_of(what, offer)); !sent) return tl::unexpected{sent.error()};
   // The copy is taken only now, after a move has paused the instance.
-  auto volumes = by_streams ? TRY(volumes_for_streams(what)) : std::vector<sent_volume>{};
+  auto volumes = by_streams ? TRY(volumes_for_streams(what)).volumes : std::vector<sent_volume>{};
   if (by_streams && volumes.empty())
     return fail(fault::busy, "The volume has changed so that streams cannot hold it; try again");
   auto sent = by_streams ? send_streams(what, *answer, std::exchange(volumes, {}), to.data(), report.progress)

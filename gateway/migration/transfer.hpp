@@ -18,6 +18,9 @@ inline constexpr std::chrono::seconds header_time{60};
 /// One part of a transfer as its operation tells of it: "c1: 25.3MB (12.1MB/s)".
 using transfer_progress = std::function<void(const std::string& part, uint64_t bytes)>;
 
+/// Called with the target's answer to the offer, which says how the data travels.
+using terms_sink = std::function<void(const transfer_header& answer)>;
+
 /// Of the instance's volume, and of its snapshots' volumes by their names.
 struct transfer_notes {
   volume_notes own;
@@ -70,6 +73,7 @@ struct handover_terms {
 /// What a sender reports while it works.
 struct send_report {
   transfer_progress progress;
+  terms_sink agreed;
   /// The client will delete the instance afterwards, or brings an earlier copy up to date.
   std::function<outcome<void>(bool is_refresh, uint64_t target)> moves;
   std::function<void()> all_read;        // the volumes are not read any more
@@ -86,6 +90,13 @@ struct send_report {
 outcome<void> send_instance(transfer_link& to, const outgoing& what, const std::string& rsync, loop& on,
                             const send_report& report);
 
+/// What a target works with.
+struct receive_context {
+  std::string rsync; // the helper's path
+  transfer_progress progress;
+  terms_sink agreed;
+};
+
 /// What a target has received.
 struct received {
   std::vector<snapshot_record> snapshots;
@@ -97,10 +108,10 @@ struct received {
 /// Receives the volumes of that step (actors/instances/instance_receive.hpp). The sender is not told of the success
 /// yet.
 outcome<received> receive_instance(transfer_link& from, store& db, storage_driver& driver, const step_act& act,
-                                   const std::string& rsync, const transfer_progress& progress);
+                                   const receive_context& context);
 /// The same for a custom volume. Returns what its snapshots add to the commit.
 outcome<batch> receive_custom_volume(transfer_link& from, store& db, storage_driver& driver, const step_act& act,
-                                     const std::string& rsync, const transfer_progress& progress);
+                                     const receive_context& context);
 /// Destroys what that step has received.
 outcome<void> undo_receiving(const store& db, storage_driver& driver, const step_undo& undo);
 

@@ -308,6 +308,7 @@ outcome<void> transfers::send_pinned(const std::string& operation, transfer_link
     return stop_container(with_, what);
   };
   send_report report{reporter->of_bytes(),
+                     reporter->of_terms(),
                      guard,
                      [&] { pins->release(pin_kind::read); },
                      warn,
@@ -375,17 +376,18 @@ outcome<step_result> transfers::receive(const step_act& act, storage_driver& dri
     return tl::unexpected{why};
   };
   warn_if_size_is_ignored(with_, driver, act.step());
+  auto reporter = reporter_of(act.operation());
+  receive_context context{rsync_, reporter->of_bytes(), reporter->of_terms()};
   if (!act.arg("conversion").empty()) {
-    auto done = receive_conversion(with_, *link, driver, act, rsync_, reporter_of(act.operation())->of_bytes());
+    auto done = receive_conversion(with_, *link, driver, act, rsync_, context.progress);
     return done ? outcome<step_result>{step_result{}} : refuse(done.error());
   }
   if (is_custom_transfer(act.step())) {
-    auto snapshots =
-        receive_custom_volume(*link, with_.db, driver, act, rsync_, reporter_of(act.operation())->of_bytes());
+    auto snapshots = receive_custom_volume(*link, with_.db, driver, act, context);
     if (!snapshots) return refuse(snapshots.error());
     return step_result{std::move(*snapshots)};
   }
-  auto came = receive_instance(*link, with_.db, driver, act, rsync_, reporter_of(act.operation())->of_bytes());
+  auto came = receive_instance(*link, with_.db, driver, act, context);
   if (!came) return refuse(came.error());
   if (!came->machine.empty()) expect(act, link, std::move(came->machine));
   step_result out;

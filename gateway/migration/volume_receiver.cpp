@@ -65,11 +65,11 @@ tl::unexpected<error> sender_has_left() {
 
 } // namespace
 
-volume_receiver::volume_receiver(transfer_link& from, const volume_work& at, saga_step step, std::string rsync,
-                                 const principal& who)
-    : from_{from}, at_{at}, step_{std::move(step)}, rsync_{std::move(rsync)},
-      volume_{volume_named(get(step_.args, "volume"))}, kind_{kind_of_volume(volume_, false)},
-      may_stream_{is_true(get(step_.args, "same")) || may_supply_streams(who, at.driver.traits())},
+volume_receiver::volume_receiver(transfer_link& from, const volume_work& at, saga_step step,
+                                 const receive_context& context, const principal& who)
+    : from_{from}, at_{at}, step_{std::move(step)}, context_{context}, volume_{volume_named(get(step_.args, "volume"))},
+      kind_{kind_of_volume(volume_, false)}, may_stream_{is_true(get(step_.args, "same")) ||
+                                                         may_supply_streams(who, at.driver.traits())},
       is_refresh_{step_.args.contains("base")}, is_live_{is_true(get(step_.args, "live"))},
       is_mirrored_{is_live_ || is_true(get(step_.args, "mirrored"))} {}
 
@@ -91,6 +91,16 @@ outcome<void> volume_receiver::check_offer() const {
   return {};
 }
 
+// Why the offered streams cannot be accepted; empty if they can.
+std::string volume_receiver::obstacle_to_streams() const {
+  auto& streams = offer_.streams;
+  if (streams != at_.driver.traits().streams) return "The target's storage pool cannot receive " + streams + " streams";
+  if (!may_stream_) return "Only an administrator of the target may send " + streams + " streams";
+  // A refreshed volume is a later state of what is here. Only the GUIDs of ZFS say whether a stream builds on that.
+  bool can_refresh = streams == "zfs" && step_.args.contains("snapshots") && !is_true(get(step_.args, "same"));
+  return is_refresh_ && !can_refresh ? "The two servers have no snapshot in common that streams can build on" : "";
+}
+
 outcome<transfer_header> volume_receiver::read_offer() {
   offer_ = TRY(decode_header(TRY(from_.control().receive(header_time)).data));
   if (step_.args.contains("disk_holder")) {
@@ -104,10 +114,8 @@ outcome<transfer_header> volume_receiver::read_offer() {
     each.config.erase(idmap_key(kind_));
   }
   for (auto& entry : idmaps_) TRY(parse_idmap_json(entry.second));
-  // A refreshed volume is a later state of what is here. Only the GUIDs of ZFS say whether a stream builds on that.
-  auto streams = at_.driver.traits().streams;
-  bool can_refresh = streams == "zfs" && step_.args.contains("snapshots") && !is_true(get(step_.args, "same"));
-  by_streams_ = !offer_.streams.empty() && streams == offer_.streams && may_stream_ && (!is_refresh_ || can_refresh);
+  fallback_ = offer_.streams.empty() ? offer_.fallback : obstacle_to_streams();
+  by_streams_ = !offer_.streams.empty() && fallback_.empty();
   if (!by_streams_ && !offer_.by_rsync && !offer_.by_disk)
     return fail(fault::unsupported, "The other server does not support rsync");
   if (is_refresh_ && !by_streams_ && !layout_of(kind_).has_disk) base_ = volume_named(get(step_.args, "base"));
@@ -118,6 +126,7 @@ outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& 
   transfer_header out;
   out.instance = instance;
   if (by_streams_) out.streams = offer_.streams;
+  out.fallback = fallback_;
   out.compressed_streams = offer_.compressed_streams;
   out.by_disk = layout_of(kind_).has_disk;
   out.features = common(offer_);
@@ -135,6 +144,7 @@ outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& 
     std::ranges::copy_if(offer_.snapshots, std::back_inserter(out.snapshots),
                          [&](auto& one) { return one.name == name; });
   if (!from_.control().send(encode(out))) return sender_has_left();
+  context_.agreed(out);
   if (offer_.index_version == 0) return nlohmann::json{};
   auto index = parse_json_text(TRY(from_.data().receive_part(header_time, index_bytes_max)));
   if (!index) return fail(fault::invalid, "The other server's index cannot be parsed");
@@ -170,8 +180,7 @@ std::string volume_receiver::title_of(const incoming_volume& volume) const {
   return std::string{get(step_.args, "name")} + (volume.snapshot.empty() ? "" : '/' + volume.snapshot);
 }
 
-outcome<void> volume_receiver::receive_streams(const std::vector<incoming_volume>& volumes,
-                                               const transfer_progress& progress) {
+outcome<void> volume_receiver::receive_streams(const std::vector<incoming_volume>& volumes) {
   if (offer_.streams == "btrfs") TRY(receive_list(from_.data(), volumes.size()));
   auto& streams = *at_.driver.streams();
   auto series = streams.receive({kind_, stream_bytes_max, volume_request_of(step_).options, base_});
@@ -180,7 +189,7 @@ outcome<void> volume_receiver::receive_streams(const std::vector<incoming_volume
     for (auto& each : volumes) {
       auto receive = [&](const volume_id& into) {
         return receive_part_into(*series, part, into, each.idmap, from_.data(),
-                                 [&](uint64_t bytes) { progress(title_of(each), bytes); });
+                                 [&](uint64_t bytes) { context_.progress(title_of(each), bytes); });
       };
       TRY(part == parts.back() && each.snapshot.empty() ? take_name(at_, each.id, receive) : receive(each.id));
     }
@@ -215,14 +224,13 @@ outcome<void> volume_receiver::fill_with_disk(new_volume& into, const rsync_sess
   return runs ? outcome<void>{} : receive_disk(from_.data(), disk, common(offer_).sparse_disk, session.moved);
 }
 
-outcome<void> volume_receiver::receive_plain(const incoming_volume& volume, const volume_id& into,
-                                             const transfer_progress& progress) {
+outcome<void> volume_receiver::receive_plain(const incoming_volume& volume, const volume_id& into) {
   // Only the sender knows whether files may vanish.
   auto on_vanished = [this] {
     return offer_.confirmed ? outcome<void>{} : await_objection(from_.control(), objection_time);
   };
-  rsync_session session{rsync_, common(offer_).options(), [&](uint64_t bytes) { progress(title_of(volume), bytes); },
-                        on_vanished};
+  rsync_session session{context_.rsync, common(offer_).options(),
+                        [&](uint64_t bytes) { context_.progress(title_of(volume), bytes); }, on_vanished};
   auto request = volume_request_of(step_);
   request.is_vm = kind_ == backup_kind::machine;
   request.base = base_;
@@ -251,17 +259,16 @@ outcome<void> volume_receiver::apply_size() const {
   return at_.driver.limit_volume(volume_, bytes);
 }
 
-outcome<void> volume_receiver::receive(const std::vector<std::pair<std::string, volume_id>>& snapshots,
-                                       const transfer_progress& progress) {
+outcome<void> volume_receiver::receive(const std::vector<std::pair<std::string, volume_id>>& snapshots) {
   std::vector<incoming_volume> volumes;
   volumes.reserve(snapshots.size() + 1);
   for (auto& [name, id] : snapshots) volumes.push_back({name, id, idmaps_[name]});
   volumes.push_back({"", volume_, idmaps_[""]});
   if (by_streams_) {
-    TRY(receive_streams(volumes, progress));
+    TRY(receive_streams(volumes));
   } else {
-    for (size_t i = 0; i < snapshots.size(); ++i) TRY(receive_plain(volumes[i], volumes[i].id, progress));
-    TRY(take_name(at_, volume_, [&](const volume_id& into) { return receive_plain(volumes.back(), into, progress); }));
+    for (size_t i = 0; i < snapshots.size(); ++i) TRY(receive_plain(volumes[i], volumes[i].id));
+    TRY(take_name(at_, volume_, [&](const volume_id& into) { return receive_plain(volumes.back(), into); }));
   }
   TRY(await_confirmation(from_.control(), offer_.confirmed));
   return apply_size();

@@ -19,7 +19,8 @@ class volume_receiver {
 public:
   /// `step` has the arguments volume and name, and may have size, base, snapshots, live, disks, mirrored, moves, same
   /// and options.
-  volume_receiver(transfer_link& from, const volume_work& at, saga_step step, std::string rsync, const principal& who);
+  volume_receiver(transfer_link& from, const volume_work& at, saga_step step, const receive_context& context,
+                  const principal& who);
 
   /// Reads and validates the sender's offer. The keys that say how IDs are stored are taken out of its snapshots.
   outcome<transfer_header> read_offer();
@@ -31,15 +32,15 @@ public:
   /// snapshots will not be sent, if streams decide that; then all others are sent, wanted or not.
   outcome<std::optional<size_t>> find_common(const std::map<std::string, volume_id>& kept);
   /// The snapshots that are sent, oldest first, and then the volume itself.
-  outcome<void> receive(const std::vector<std::pair<std::string, volume_id>>& snapshots,
-                        const transfer_progress& progress);
+  outcome<void> receive(const std::vector<std::pair<std::string, volume_id>>& snapshots);
   /// As offered, for a snapshot; for the volume itself if the name is empty.
   std::string idmap_of(const std::string& snapshot) { return idmaps_[snapshot]; }
 
 private:
   outcome<void> check_offer() const;
-  outcome<void> receive_streams(const std::vector<incoming_volume>& volumes, const transfer_progress& progress);
-  outcome<void> receive_plain(const incoming_volume& volume, const volume_id& into, const transfer_progress& progress);
+  std::string obstacle_to_streams() const;
+  outcome<void> receive_streams(const std::vector<incoming_volume>& volumes);
+  outcome<void> receive_plain(const incoming_volume& volume, const volume_id& into);
   outcome<void> fill_tree(new_volume& into, rsync_session session, bool in_rounds) const;
   outcome<void> fill_with_disk(new_volume& into, const rsync_session& session, bool runs) const;
   outcome<void> apply_size() const;
@@ -48,13 +49,14 @@ private:
   transfer_link& from_;
   const volume_work& at_;
   saga_step step_;
-  const std::string rsync_;
+  const receive_context& context_;
   const volume_id volume_;
   const backup_kind kind_;
   const bool may_stream_, is_refresh_, is_live_, is_mirrored_;
   transfer_header offer_;
   config_map idmaps_; // by snapshot
   bool by_streams_ = false;
+  std::string fallback_;          // why not, although the source's pool has streams
   std::optional<volume_id> base_; // what the next volume is a later state of
 };
 

@@ -149,6 +149,7 @@ std::string encode(const transfer_header& header) {
   if (header.mirrors) out.set_mirrors(true);
   if (header.awaits_stop) out.set_awaits_stop(true);
   if (header.shares_disk) out.set_shares_disk(true);
+  if (!header.fallback.empty()) out.set_fallback(header.fallback);
   for (auto& device : header.volumes) out.add_volumes(device);
   out.set_index_version(header.index_version);
   return out.SerializeAsString();
@@ -189,6 +190,7 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   out.mirrors = in.mirrors();
   out.awaits_stop = in.awaits_stop();
   out.shares_disk = in.shares_disk();
+  out.fallback = harmless(in.fallback());
   out.volumes.assign(in.volumes().begin(), in.volumes().end());
   out.idmap = read_idmap(in);
   out.index_version = in.index_version();

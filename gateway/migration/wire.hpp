@@ -35,6 +35,7 @@ struct transfer_header {
   bool rounds = false, mirrors = false; // see migration.proto, as for the members below
   std::vector<std::string> volumes = {};
   bool awaits_stop = false, shares_disk = false;
+  std::string fallback = {};
 };
 
 constexpr unsigned index_version_max = 1;
