@@ -196,16 +196,16 @@ outcome<void> send_container(const outgoing& what, tree_sender& trees, rsync_ses
 
 /// What is beside a machine's disk, and the disk unless it follows in another way.
 outcome<void> send_machine_volume(backup_kind kind, const outcome<root_mount>& volume, rsync_session session,
-                                  bool sparse, bool with_disk, message_channel& data) {
+                                  const rsync_features& features, bool with_disk, message_channel& data) {
   if (!volume) return tl::unexpected{volume.error()};
   auto disk = open_disk_at_rest(volume->disk, with_disk);
   if (!disk) return tl::unexpected{disk.error()};
-  if (kind == backup_kind::disk) return send_disk(data, *disk, sparse, session.moved);
+  if (kind == backup_kind::disk) return send_disk(data, *disk, features, session.moved);
   auto folder = open_directory(volume->path);
   if (!folder) return tl::unexpected{folder.error()};
   session.options.push_back("--exclude=/" + std::string{root_disk_name});
   if (auto sent = session.run(rsync_session::way::send, std::move(*folder), data); !sent) return sent;
-  return with_disk ? send_disk(data, *disk, sparse, session.moved) : outcome<void>{};
+  return with_disk ? send_disk(data, *disk, features, session.moved) : outcome<void>{};
 }
 
 outcome<void> send_subvolume_list(message_channel& data, volume_streams& streams,
@@ -271,9 +271,8 @@ outcome<void> send_by_rsync(const outgoing& what, const transfer_header& answer,
   for (auto& [offer, volume] : what.snapshots) {
     if (!is_wanted(answer, offer.name)) continue;
     session.moved = [&, name = what.name + "/" + offer.name](uint64_t bytes) { progress(name, bytes); };
-    auto sent =
-        has_disk ? send_machine_volume(what.kind(), what.driver->use(volume), session, features.sparse_disk, true, data)
-                 : trees.send(what.driver->use(volume), session, false);
+    auto sent = has_disk ? send_machine_volume(what.kind(), what.driver->use(volume), session, features, true, data)
+                         : trees.send(what.driver->use(volume), session, false);
     if (!sent) return sent;
   }
   session.moved = [&](uint64_t bytes) { progress(what.name, bytes); };
@@ -284,7 +283,7 @@ outcome<void> send_by_rsync(const outgoing& what, const transfer_header& answer,
   if (what.live()) session.on_vanished = [] { return outcome<void>{}; }; // its disk and memory follow in another way
   bool as_it_is = what.live() || what.is_attached || !what.driver->traits().snapshots; // else it may run
   return send_machine_volume(what.kind(), as_it_is ? what.driver->use(what.volume) : what.driver->use_copy(what.volume),
-                             session, features.sparse_disk, !what.live(), data);
+                             session, features, !what.live(), data);
 }
 
 bool is_further_disk(const device_map::value_type& device) {

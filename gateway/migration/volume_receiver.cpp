@@ -118,7 +118,7 @@ outcome<transfer_header> volume_receiver::read_offer() {
   by_streams_ = !offer_.streams.empty() && fallback_.empty();
   if (!by_streams_ && !offer_.by_rsync && !offer_.by_disk)
     return fail(fault::unsupported, "The other server does not support rsync");
-  if (is_refresh_ && !by_streams_ && !layout_of(kind_).has_disk) base_ = volume_named(get(step_.args, "base"));
+  if (is_refresh_ && !by_streams_) base_ = volume_named(get(step_.args, "base"));
   return offer_;
 }
 
@@ -221,7 +221,11 @@ outcome<void> volume_receiver::fill_with_disk(new_volume& into, const rsync_sess
                   ? offer_.disk_size
                   : (volume_request_of(step_).size + lxd_disk_unit - 1) / lxd_disk_unit * lxd_disk_unit;
   auto disk = TRY(into.create_disk(size));
-  return runs ? outcome<void>{} : receive_disk(from_.data(), disk, common(offer_).sparse_disk, session.moved);
+  if (runs) return {};
+  auto features = common(offer_);
+  auto base = base_ && features.disk_changes ? TRY(at_.driver.use(*base_)) : root_mount{};
+  auto base_disk = base.disk.empty() ? unique_fd{} : TRY(open_disk_at_rest(base.disk, false));
+  return disk_receiver{std::move(disk), std::move(base_disk)}.receive(from_.data(), features, session.moved);
 }
 
 outcome<void> volume_receiver::receive_plain(const incoming_volume& volume, const volume_id& into) {
@@ -233,16 +237,16 @@ outcome<void> volume_receiver::receive_plain(const incoming_volume& volume, cons
                         [&](uint64_t bytes) { context_.progress(title_of(volume), bytes); }, on_vanished};
   auto request = volume_request_of(step_);
   request.is_vm = kind_ == backup_kind::machine;
-  request.base = base_;
+  bool has_disk = layout_of(kind_).has_disk, is_current = volume.snapshot.empty();
+  if (!has_disk) request.base = base_;
   request.disk_holder = get(step_.args, "disk_holder");
   auto begun = TRY(at_.driver.begin_volume(into, request));
   if (!begun) return fail(fault::already_exists, "The volume " + into.kind + '/' + into.name + " already exists");
-  bool has_disk = layout_of(kind_).has_disk, is_current = volume.snapshot.empty();
   bool in_rounds = is_current && offer_.rounds && offer_.confirmed && kind_ == backup_kind::container;
   TRY(has_disk ? fill_with_disk(*begun, session, is_mirrored_ && is_current) : fill_tree(*begun, session, in_rounds));
   if (kind_ != backup_kind::disk) TRY(settle_received(begun->directory(), kind_, volume.idmap));
   TRY(begun->publish());
-  if (!has_disk) base_ = into;
+  base_ = into;
   return {};
 }
 
