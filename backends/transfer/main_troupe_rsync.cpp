@@ -4,11 +4,14 @@
 //   troupe-rsync describe PARENT [--changing]  sends the tree's manifest (helper/manifest.hpp)
 //   troupe-rsync verify PARENT             applies a manifest to the tree
 //   troupe-rsync inspect PARENT            exits with 3 if the tree has attributes that only a manifest carries
+//   troupe-rsync salvage PARENT --partial-dir=NAME  after a broken receive with that option
+//   (helper/unfinished_file.hpp)
 // As a program that rsync takes for its remote shell (no other way leads to its protocol on the sending side), it joins
 // its standard input and output with the wire.
 
 #include "backends/transfer/helper/confine.hpp"
 #include "backends/transfer/helper/manifest.hpp"
+#include "backends/transfer/helper/unfinished_file.hpp"
 
 #include <algorithm>
 #include <array>
@@ -32,6 +35,7 @@ constexpr const char* program = "/usr/bin/rsync";
 constexpr int exit_has_attributes = 3;
 // rsync may neither read nor write these attributes, and btrfs lists them nevertheless. The manifest carries them.
 constexpr const char* not_ours = "--filter=-x trusted.*";
+constexpr std::string_view partial_option = "--partial-dir=";
 
 int refuse(const error& why) {
   std::fprintf(stderr, "%s\n", why.message.c_str());
@@ -43,7 +47,7 @@ bool is_option(std::string_view word) {
        {"--xattrs", "--filter=-x security.selinux", "--delete", "--compress", "--compress-level=2", "--hard-links",
         "--acls", "--exclude=/root.img", "--checksum", "--ignore-times", "--changing"})
     if (word == known) return true;
-  return false;
+  return word.starts_with(partial_option) && word.find_first_of("/.") == word.npos;
 }
 
 [[noreturn]] void execute(std::vector<std::string> words) {
@@ -92,6 +96,11 @@ int inspect(const option_list&) {
   return *count > 0 ? exit_has_attributes : 0;
 }
 
+int salvage(const option_list& options) {
+  if (options.size() != 1 || !options[0].starts_with(partial_option)) return 2;
+  return exit_code(transfer::place_unfinished_files(options[0].substr(partial_option.size())));
+}
+
 struct verb {
   std::string_view name;
   transfer::tree_use use;
@@ -107,6 +116,7 @@ constexpr verb verbs[] = {
     {"verify", transfer::tree_use::write_attributes,
      [](const option_list&) { return exit_code(transfer::apply_manifest(wire_fd)); }},
     {"inspect", transfer::tree_use::read_attributes, inspect},
+    {"salvage", transfer::tree_use::write, salvage},
 };
 
 int work(const verb& what, int parent, const option_list& options) {

@@ -17,6 +17,7 @@ namespace {
 constexpr size_t read_bytes = 64 << 10;
 constexpr size_t complaint_max = 4096;
 constexpr std::chrono::seconds rsync_end_timeout{30}; // for the other side's end behind that of our rsync
+constexpr int broken_end_ms = 10'000;                 // for an rsync whose connection has broken
 constexpr int exit_partial = 23, exit_vanished = 24, exit_has_attributes = 3;
 
 /// The helper: ends with this object.
@@ -173,6 +174,17 @@ struct helper_end {
   std::string complaint;
 };
 
+// A receiving rsync is two processes, and keeps its unfinished file only if it ends by itself. The one that writes is
+// not our child, but holds the pipe for complaints.
+outcome<void> await_broken_rsync(helper& child, const unique_fd& wire, const unique_fd& complaints) {
+  ::shutdown(wire.get(), SHUT_RDWR);
+  pollfd closed{complaints.get(), 0, 0};
+  if (::poll(&closed, 1, broken_end_ms) == 1) return {};
+  child.end();
+  if (::poll(&closed, 1, broken_end_ms) == 1) return {};
+  return fail(fault::internal, "The transfer has broken off, and rsync does not end");
+}
+
 /// Runs a verb of the helper, with its wire joined to the channel.
 outcome<helper_end> run_helper(const rsync_session& session, const char* verb, const std::vector<std::string>& options,
                                unique_fd tree, message_channel& over) {
@@ -185,6 +197,7 @@ outcome<helper_end> run_helper(const rsync_session& session, const char* verb, c
   for (auto* each : {&theirs, &complains, &tree}) each->reset();
   joint both{session, ours.get(), complaints.get(), over};
   auto joined = both.run();
+  if (!joined && !session.partial_dir.empty()) TRY(await_broken_rsync(child, ours, complaints));
   if (!joined) child.end();
   auto code = child.reap();
   if (!joined) return tl::unexpected{joined.error()};
@@ -197,10 +210,20 @@ outcome<void> check_exit(const std::string& what, const helper_end& end) {
                                          (end.complaint.empty() ? "" : ": " + end.complaint));
 }
 
+/// Runs a verb of the helper that needs no wire, and returns its exit code.
+outcome<int> run_alone(std::vector<std::string> words, const unique_fd& tree) {
+  auto nowhere = TRY(open_path("/dev/null", O_RDWR));
+  helper child;
+  TRY(child.start(std::move(words), tree, nowhere, nowhere));
+  return child.reap();
+}
+
 } // namespace
 
 outcome<void> rsync_session::run(way which, unique_fd tree, message_channel& over) const {
-  return run_helper(*this, which == way::send ? "send" : "receive", options, std::move(tree), over)
+  auto all = options;
+  if (!partial_dir.empty()) all.push_back("--partial-dir=" + partial_dir);
+  return run_helper(*this, which == way::send ? "send" : "receive", all, std::move(tree), over)
       .and_then([this](const helper_end& end) {
         if (is_preliminary && (end.code == exit_vanished || end.code == exit_partial)) return outcome<void>{};
         return end.code == exit_vanished && on_vanished ? on_vanished() : check_exit("rsync", end);
@@ -221,12 +244,13 @@ outcome<void> rsync_session::apply_manifest(unique_fd tree, message_channel& ove
   });
 }
 
+outcome<void> rsync_session::salvage(unique_fd tree) const {
+  auto code = TRY(run_alone({program, "salvage", std::to_string(getpid()), "--partial-dir=" + partial_dir}, tree));
+  return check_exit("Keeping the unfinished file", {code, ""});
+}
+
 outcome<bool> rsync_session::needs_manifest(unique_fd tree) const {
-  unique_fd nowhere{::open("/dev/null", O_RDWR | O_CLOEXEC)};
-  if (!nowhere) return fail_errno(errno, "Cannot open /dev/null");
-  helper child;
-  TRY(child.start({program, "inspect", std::to_string(getpid())}, tree, nowhere, nowhere));
-  auto code = child.reap();
+  auto code = TRY(run_alone({program, "inspect", std::to_string(getpid())}, tree));
   if (code == exit_has_attributes) return true;
   return check_exit("Listing extended attributes", {code, ""}).map([] { return false; });
 }
