@@ -47,10 +47,51 @@ step_promise perform(caf::event_based_actor* self, services& with, transfers& mo
   });
 }
 
+/// Sweeps the data of cut transfers for as long as there is any, one sweep at a time.
+class partial_watch : public std::enable_shared_from_this<partial_watch> {
+public:
+  partial_watch(caf::event_based_actor* self, services& with, transfers& moves)
+      : self_{self}, with_{with}, moves_{moves} {}
+
+  /// A timer counts only if no sweep has started since it was set. During a sweep, it is set when that has ended.
+  void sweep_after(std::chrono::seconds delay = retry_time) {
+    is_wanted_ = true;
+    if (is_sweeping_) return;
+    send_later(self_, delay, resume{[me = shared_from_this(), number = sweeps_] {
+                 if (me->sweeps_ == number) me->sweep();
+               }});
+  }
+
+private:
+  using next_sweep = outcome<std::optional<std::chrono::seconds>>;
+  static constexpr std::chrono::seconds retry_time{2};
+
+  void sweep() {
+    ++sweeps_;
+    is_sweeping_ = true;
+    is_wanted_ = false;
+    on_thread_of(
+        *with_.long_work, self_, [&moves = moves_]() -> next_sweep { return moves.sweep_partials(); },
+        [me = shared_from_this()](const next_sweep& next) {
+          me->is_sweeping_ = false;
+          if (!next || me->is_wanted_) return me->sweep_after();
+          if (*next) me->sweep_after(**next);
+        });
+  }
+
+  caf::event_based_actor* const self_;
+  services& with_;
+  transfers& moves_;
+  uint64_t sweeps_ = 0;
+  bool is_sweeping_ = false, is_wanted_ = false;
+};
+
 } // namespace
 
 caf::behavior doors(caf::event_based_actor* self, services& with, tls_listeners& listeners, guest_door& guests,
                     transfers& moves) {
+  auto partials = std::make_shared<partial_watch>(self, with, moves);
+  partials->sweep_after();
   return handlers{
       [self, &with, &guests](const open_guest& whom) -> answers<guest_directory> {
         reply_promise<guest_directory> promise = promise_of(self);
@@ -88,10 +129,12 @@ caf::behavior doors(caf::event_based_actor* self, services& with, tls_listeners&
       },
       [&moves](const step_interrupt& stop) { moves.cancel(stop.operation()); },
       [&moves](const operation_ended& over) { moves.cancel(over.id()); }, // of one that sends: it was cancelled
-      [self, &with, &listeners, &moves](const step_undo& undo) -> answers<void> {
-        if (is_move(undo.step()))
+      [self, &with, &listeners, &moves, partials](const step_undo& undo) -> answers<void> {
+        if (is_move(undo.step())) {
+          partials->sweep_after();
           return move_in_turn(self, with, undo,
                               [&moves, undo](storage_driver& driver) { return moves.undo(undo, driver); });
+        }
         auto promise = promise_of(self);
         on_blocking_thread(
             self, with,

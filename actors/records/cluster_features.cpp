@@ -156,6 +156,7 @@ constexpr cluster_feature cluster_features[] = {
     {automation_format, "This sink", table::sinks, has_sink_of_20},
     {tenancy_format, "This project key", table::projects, has_project_keys_of_21},
     {tenancy_format, "users.template", table::config, [](auto& one) { return one.key == "users.template"; }},
+    {tenancy_format, "This server key", table::config, [](auto& one) { return one.key.starts_with("migration."); }},
     {tenancy_format, "security.isolated", table::networks,
      [](auto& one) {
        return config_in(message<schema::NetworkSpec>::from_bytes(*one.value)).contains("security.isolated");

@@ -7,6 +7,7 @@
 #include "actors/storage/pools.hpp"
 #include "backends/image/image_files.hpp"
 #include "backends/storage/concurrent_volumes.hpp"
+#include "backends/storage/partial_volume.hpp"
 #include "backends/storage/volume_labels.hpp"
 #include "messages/try.hpp"
 
@@ -126,6 +127,7 @@ bool has_record(const snapshot& records, std::string_view pool, const volume_id&
 }
 
 bool is_lost(const snapshot& records, const std::string& pool, const storage_driver& driver, const volume_id& volume) {
+  if (is_partial_volume(volume)) return false;
   auto maker = driver.maker_of(volume);
   if (maker.empty() || has_record(records, pool, volume) || is_at_work(records, maker)) return false;
   return !will_be_destroyed(records, pool, volume) && (!is_marked(maker) || !was_left(records, maker));
@@ -201,6 +203,7 @@ outcome<void> vacate_pool(const volume_work& at, bool for_good) {
   auto trash = volumes_in_trash(records, at.pool);
   for (auto& volume : trash) std::erase(*all, volume_named(volume));
   auto stays = std::find_if(all->begin(), all->end(), [&](const volume_id& volume) {
+    if (is_partial_volume(volume)) return false;
     if (volume.kind == "images") return !is_fingerprint(volume.name); // else an administrator has put it there
     bool is_left = is_marked(volume.maker) &&
                    (for_good || (!is_at_work(records, volume.maker) && !is_lost(records, at.pool, at.driver, volume)));

@@ -51,6 +51,9 @@ struct series_request {
   uint64_t bytes_max = 0;             // of one volume
   config_map options = {};            // see volume_request
   std::optional<volume_id> base = {}; // the snapshot that the first stream builds on
+  /// Asked when a stream breaks off. True: its volume gets its name as it is, if the driver can do that and the files
+  /// pass the checks of a received volume. The stream fails nevertheless.
+  std::function<bool(const error& why)> keeps_unfinished = {};
 };
 
 /// What drivers can do whose volumes travel in their backend's own form (`storage_traits::streams`). All calls block.

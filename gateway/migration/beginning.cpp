@@ -9,6 +9,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "actors/storage/volume_plans.hpp"
 #include "actors/storage/volume_transfer.hpp"
 #include "gateway/streams/live_streams.hpp"
@@ -68,6 +69,7 @@ outcome<outgoing> gather_custom(const services& with, const sending& what, bool 
   out.pool = what.pool;
   out.project = what.project;
   out.name = what.name;
+  out.id = id_of_record(records, {table::custom_volumes, where.key()}).id;
   out.custom = record;
   if (!what.snapshot.empty()) {
     out.volume = volume_named(volume_of(TRY(find_volume_snapshot(records, where, what.snapshot))));
@@ -185,6 +187,7 @@ outcome<outgoing> gather(const services& with, const sending& what) {
   outgoing out;
   out.name = what.name;
   out.project = what.project;
+  out.id = id_of_record(records, {table::instances, key}).id;
   out.type = spec->read([](auto s) { return s.getType(); });
   out.departs = records.get(table::counters, departure_mark(key)).has_value();
   out.runs = runs && what.snapshot.empty();

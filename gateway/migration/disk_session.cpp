@@ -161,4 +161,9 @@ outcome<void> disk_receiver::receive(message_channel& over, const rsync_features
   return receive_blocks(over, features.sparse_disk, moved);
 }
 
+outcome<void> disk_receiver::copy_rest() {
+  while (copied_ < shared_) TRY(copy_window());
+  return {};
+}
+
 } // namespace troupe

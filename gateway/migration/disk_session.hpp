@@ -26,6 +26,8 @@ public:
   disk_receiver(unique_fd disk, unique_fd base) : disk_{std::move(disk)}, base_{std::move(base)} {}
 
   outcome<void> receive(message_channel& over, const rsync_features& features, const disk_progress& moved);
+  /// After `receive` has failed: copies what it has not reached of the base, so that the disk is as good a base.
+  outcome<void> copy_rest();
 
 private:
   outcome<void> receive_changes(message_channel& over, const disk_progress& moved);

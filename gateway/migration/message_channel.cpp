@@ -71,6 +71,7 @@ message_channel::state message_channel::take(message& into) {
   bool go_on = false;
   {
     std::lock_guard guard{lock_};
+    if (waiting_.empty() && closed_) has_broken_ = true;
     if (waiting_.empty()) return closed_ ? state::closed : state::nothing;
     into = std::move(waiting_.front());
     waiting_.pop_front();
@@ -110,7 +111,12 @@ outcome<std::string> message_channel::receive_part(std::chrono::milliseconds wit
 
 bool message_channel::has_room() const { return socket_->queued_bytes() < outbox_full_bytes; }
 
-bool message_channel::send(std::string data) const { return socket_->send_binary(std::move(data)); }
+bool message_channel::note_sent(bool is_sent) const {
+  if (!is_sent) has_broken_ = true;
+  return is_sent;
+}
+
+bool message_channel::send(std::string data) const { return note_sent(socket_->send_binary(std::move(data))); }
 
 outcome<void> message_channel::push(std::string data) const {
   while (!has_room()) {
@@ -129,7 +135,7 @@ bool message_channel::is_open() const {
   return !closed_;
 }
 
-bool message_channel::end_part() const { return socket_->send_text(std::make_shared<const std::string>()); }
+bool message_channel::end_part() const { return note_sent(socket_->send_text(std::make_shared<const std::string>())); }
 
 void message_channel::close() {
   {

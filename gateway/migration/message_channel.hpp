@@ -2,6 +2,7 @@
 
 #include "gateway/http/http_server.hpp"
 
+#include <atomic>
 #include <chrono>
 #include <deque>
 #include <mutex>
@@ -37,6 +38,8 @@ public:
   /// The same once there is room. timed_out, backend_failed.
   outcome<void> push(std::string data) const;
   bool is_open() const;
+  /// Whether a call has failed because the channel is closed.
+  bool has_broken() const { return has_broken_; }
   bool end_part() const;
   void close(); // once what was sent has gone
 
@@ -48,9 +51,11 @@ private:
   void begin();
   void came(std::string data, bool binary);
   void tell() const;
+  bool note_sent(bool is_sent) const;
 
   const std::shared_ptr<websocket> socket_;
   unique_fd changed_;
+  mutable std::atomic<bool> has_broken_ = false;
   mutable std::mutex lock_; // guards all below
   std::deque<message> waiting_;
   size_t waiting_bytes_ = 0;

@@ -50,6 +50,7 @@ terms_sink transfer_reporter::of_terms() {
   return [self = shared_from_this()](const transfer_header& answer) {
     self->show("migration_transport", answer.streams.empty() ? "rsync" : answer.streams);
     if (!answer.fallback.empty()) self->show("migration_fallback", answer.fallback);
+    if (answer.resumes) self->show("migration_resumed", "true");
   };
 }
 

@@ -70,6 +70,7 @@ outcome<transfer_header> offer_of(const outgoing& what) {
   out.by_disk = layout_of(what.kind()).has_disk;
   out.index_version = index_version_max;
   out.confirmed = true;
+  out.source = what.id;
   out.rounds = what.stops_late;
   out.idmap = TRY(idmap_of(what, what.volume));
   for (auto& [offer, volume] : what.snapshots) {
@@ -137,7 +138,7 @@ outcome<void> send_index(message_channel& data, std::string index) {
 class tree_sender {
 public:
   tree_sender(const transfer_header& answer, message_channel& data, const send_report& report)
-      : data_{data}, report_{report}, confirmed_{answer.confirmed}, has_base_{answer.refresh} {}
+      : data_{data}, report_{report}, confirmed_{answer.confirmed}, has_base_{answer.refresh || answer.resumes} {}
 
   /// `changing`: a running guest writes to the volume.
   outcome<void> send(const outcome<root_mount>& volume, rsync_session session, bool changing) {

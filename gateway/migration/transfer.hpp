@@ -12,6 +12,8 @@
 
 namespace troupe {
 
+class partial_store;
+
 /// How long either side waits for the other's words around the data.
 inline constexpr std::chrono::seconds header_time{60};
 
@@ -41,6 +43,7 @@ struct outgoing {
   driver_ptr driver;
   std::string pool;
   std::string project, name; // of the instance or custom volume
+  std::string id;            // of the same; empty: it has none
   schema::InstanceType type = schema::InstanceType::CONTAINER;
   instance_driver* runner = nullptr; // of a virtual machine that runs on the way; null: it does not
   volume_id volume;
@@ -95,6 +98,8 @@ struct receive_context {
   std::string rsync; // the helper's path
   transfer_progress progress;
   terms_sink agreed;
+  partial_store& partials;
+  std::function<void()> kept; // the transfer was cut, and its data is kept
 };
 
 /// What a target has received.

@@ -114,6 +114,21 @@ void transfer_link::refuse(const error& why) {
   if (control_) control_->send(encode_verdict(why_ ? *why_ : why));
 }
 
+void transfer_link::interrupt() {
+  {
+    std::lock_guard guard{lock_};
+    is_interrupted_ = !why_;
+  }
+  end({fault::cancelled, "The server is stopping"});
+}
+
+bool transfer_link::is_cut(const error& failure) {
+  std::lock_guard guard{lock_};
+  if (why_ && !is_interrupted_) return false;
+  if (failure.code == fault::timed_out) return true;
+  return failure.code == fault::backend_failed && (data_->has_broken() || control_->has_broken());
+}
+
 void transfer_link::close() { end({fault::cancelled, "The migration has ended"}); }
 
 void transfer_link::abandoned() { end({fault::timed_out, "Timed out waiting for the streams of the migration"}); }

@@ -53,6 +53,11 @@ public:
   void refuse(const error& why);
   /// Ends it; the first reason given stays.
   void end(error why);
+  /// Ends it because this server stops.
+  void interrupt();
+  /// Whether a transfer has failed that way because its connection broke, hung, or was interrupted. A transfer that was
+  /// cancelled or refused is not cut.
+  bool is_cut(const error& failure);
   /// Lets go of the streams once what was sent has gone.
   void close();
   /// Once, when it ends; now, if it has.
@@ -76,7 +81,7 @@ private:
   std::optional<error> why_;
   std::function<void()> on_end_;
   std::shared_ptr<cancel_token> disk_thread_;
-  bool reports_ = false;
+  bool reports_ = false, is_interrupted_ = false;
 };
 
 } // namespace troupe

@@ -208,7 +208,7 @@ void transfers::stop() {
     all.swap(links_);
   }
   offered_.notify_all();
-  for (auto& [operation, link] : all) link->end({fault::cancelled, "The server is stopping"});
+  for (auto& [operation, link] : all) link->interrupt();
 }
 
 bool transfers::offer(const std::string& operation, std::shared_ptr<transfer_link> by) {
@@ -370,14 +370,16 @@ outcome<step_result> transfers::receive(const step_act& act, storage_driver& dri
   if (!link) return fail(fault::timed_out, "No server connected to the streams of the migration");
   if (!mine) return fail(fault::busy, "Too many migrations are running; try again later");
   if (auto there = link->connect(dialer_); !there) return tl::unexpected{there.error()};
+  bool is_kept = false;
   auto refuse = [&](const error& failure) {
     auto why = link->explain(failure);
     link->refuse(why);
+    if (is_kept) why.message += "; repeat the transfer to resume it";
     return tl::unexpected{why};
   };
   warn_if_size_is_ignored(with_, driver, act.step());
   auto reporter = reporter_of(act.operation());
-  receive_context context{rsync_, reporter->of_bytes(), reporter->of_terms()};
+  receive_context context{rsync_, reporter->of_bytes(), reporter->of_terms(), partials_, [&] { is_kept = true; }};
   if (!act.arg("conversion").empty()) {
     auto done = receive_conversion(with_, *link, driver, act, rsync_, context.progress);
     return done ? outcome<step_result>{step_result{}} : refuse(done.error());
@@ -465,6 +467,11 @@ outcome<void> transfers::settle(const step_act& act, storage_driver& driver) {
   if (heard && live && !is_member) resume_and_await_source(with_, act, *link);
   if (link) forget(act.operation());
   return live && !is_member ? check_heard(act, heard) : outcome<void>{};
+}
+
+std::optional<std::chrono::seconds> transfers::sweep_partials() {
+  auto inside = enter();
+  return partials_.sweep();
 }
 
 /// A sender who has not heard of the success lets his machine go on. Then this one must not, unless somebody has seen

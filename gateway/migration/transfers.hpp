@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/operations/pins.hpp"
+#include "gateway/migration/partial_store.hpp"
 #include "gateway/migration/transfer.hpp"
 
 #include <atomic>
@@ -38,6 +39,8 @@ public:
   outcome<step_result> receive(const step_act& act, storage_driver& driver);
   outcome<void> undo(const step_undo& undo, storage_driver& driver);
   outcome<void> settle(const step_act& act, storage_driver& driver);
+  /// See `partial_store::sweep`.
+  std::optional<std::chrono::seconds> sweep_partials();
 
 private:
   class place; // among those that may run at once
@@ -55,6 +58,7 @@ private:
   services& with_;
   const std::string rsync_;
   websocket_dialer dialer_;
+  partial_store partials_{with_};
   std::mutex lock_; // guards all below
   std::condition_variable offered_, left_;
   std::map<std::string, std::shared_ptr<transfer_link>> links_;

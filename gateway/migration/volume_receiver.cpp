@@ -13,6 +13,7 @@
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -23,6 +24,7 @@ constexpr size_t index_bytes_max = 16 << 20;
 constexpr uint64_t stream_bytes_max = uint64_t{1} << 44; // the disk is the limit, as with rsync
 constexpr uint64_t lxd_disk_unit = 8192;                 // LXD rounds the size of a disk up to this
 constexpr uint64_t disk_rounding_max = 4 << 20;          // and LVM to an extent
+constexpr uint64_t kept_bytes_min = 4 << 20;             // less is simply sent again after a cut
 // A sender that does not confirm still reports its failure. Older releases of Troupe wait two seconds before they do.
 constexpr std::chrono::seconds objection_time{5};
 
@@ -67,9 +69,9 @@ tl::unexpected<error> sender_has_left() {
 
 volume_receiver::volume_receiver(transfer_link& from, const volume_work& at, saga_step step,
                                  const receive_context& context, const principal& who)
-    : from_{from}, at_{at}, step_{std::move(step)}, context_{context}, volume_{volume_named(get(step_.args, "volume"))},
-      kind_{kind_of_volume(volume_, false)}, may_stream_{is_true(get(step_.args, "same")) ||
-                                                         may_supply_streams(who, at.driver.traits())},
+    : from_{from}, at_{at}, step_{std::move(step)}, context_{context}, who_{who},
+      volume_{volume_named(get(step_.args, "volume"))}, kind_{kind_of_volume(volume_, false)},
+      may_stream_{is_true(get(step_.args, "same")) || may_supply_streams(who, at.driver.traits())},
       is_refresh_{step_.args.contains("base")}, is_live_{is_true(get(step_.args, "live"))},
       is_mirrored_{is_live_ || is_true(get(step_.args, "mirrored"))} {}
 
@@ -101,6 +103,22 @@ std::string volume_receiver::obstacle_to_streams() const {
   return is_refresh_ && !can_refresh ? "The two servers have no snapshot in common that streams can build on" : "";
 }
 
+// Only rsync and the digests of disks can verify the data of a cut transfer. Continuing ZFS streams or RBD diffs that
+// way would cost the snapshots their descent, on which later streams rely.
+outcome<void> volume_receiver::choose_transport() {
+  fallback_ = offer_.streams.empty() ? offer_.fallback : obstacle_to_streams();
+  by_streams_ = !offer_.streams.empty() && fallback_.empty();
+  bool may_resume = offer_.confirmed && common(offer_).disk_changes && !is_mirrored_ &&
+                    !is_true(get(step_.args, "same")) && (!by_streams_ || offer_.streams == "btrfs");
+  if (may_resume) resumable_ = TRY(resumable_transfer::begin(context_.partials, at_, step_, who_, offer_.source));
+  resumes_ = resumable_ && resumable_->has_data();
+  if (resumes_ && std::exchange(by_streams_, false)) fallback_ = "Streams cannot resume a cut transfer";
+  if (!by_streams_ && !offer_.by_rsync && !offer_.by_disk)
+    return fail(fault::unsupported, "The other server does not support rsync");
+  if (is_refresh_ && !by_streams_) base_ = volume_named(get(step_.args, "base"));
+  return {};
+}
+
 outcome<transfer_header> volume_receiver::read_offer() {
   offer_ = TRY(decode_header(TRY(from_.control().receive(header_time)).data));
   if (step_.args.contains("disk_holder")) {
@@ -114,19 +132,16 @@ outcome<transfer_header> volume_receiver::read_offer() {
     each.config.erase(idmap_key(kind_));
   }
   for (auto& entry : idmaps_) TRY(parse_idmap_json(entry.second));
-  fallback_ = offer_.streams.empty() ? offer_.fallback : obstacle_to_streams();
-  by_streams_ = !offer_.streams.empty() && fallback_.empty();
-  if (!by_streams_ && !offer_.by_rsync && !offer_.by_disk)
-    return fail(fault::unsupported, "The other server does not support rsync");
-  if (is_refresh_ && !by_streams_) base_ = volume_named(get(step_.args, "base"));
   return offer_;
 }
 
 outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& wanted, uint64_t instance) {
+  TRY(choose_transport());
   transfer_header out;
   out.instance = instance;
   if (by_streams_) out.streams = offer_.streams;
   out.fallback = fallback_;
+  out.resumes = resumes_;
   out.compressed_streams = offer_.compressed_streams;
   out.by_disk = layout_of(kind_).has_disk;
   out.features = common(offer_);
@@ -176,20 +191,30 @@ outcome<std::optional<size_t>> volume_receiver::find_common(const std::map<std::
   return shared.size();
 }
 
-std::string volume_receiver::title_of(const incoming_volume& volume) const {
-  return std::string{get(step_.args, "name")} + (volume.snapshot.empty() ? "" : '/' + volume.snapshot);
+void volume_receiver::note_bytes(const incoming_volume& volume, uint64_t bytes) {
+  bytes_ += bytes;
+  context_.progress(std::string{get(step_.args, "name")} + (volume.snapshot.empty() ? "" : '/' + volume.snapshot),
+                    bytes);
+}
+
+bool volume_receiver::is_worth_keeping(const error& failure) const {
+  return resumable_ && (resumes_ || bytes_ >= kept_bytes_min) && from_.is_cut(failure);
 }
 
 outcome<void> volume_receiver::receive_streams(const std::vector<incoming_volume>& volumes) {
   if (offer_.streams == "btrfs") TRY(receive_list(from_.data(), volumes.size()));
   auto& streams = *at_.driver.streams();
-  auto series = streams.receive({kind_, stream_bytes_max, volume_request_of(step_).options, base_});
+  auto keeps = [this](const error& failure) { return is_salvaged_ = is_worth_keeping(failure); };
+  auto series = streams.receive({kind_, stream_bytes_max, volume_request_of(step_).options, base_, keeps});
   auto parts = streams.parts_of(kind_);
   for (auto part : parts)
     for (auto& each : volumes) {
       auto receive = [&](const volume_id& into) {
-        return receive_part_into(*series, part, into, each.idmap, from_.data(),
-                                 [&](uint64_t bytes) { context_.progress(title_of(each), bytes); });
+        auto done = receive_part_into(*series, part, into, each.idmap, from_.data(),
+                                      [&](uint64_t bytes) { note_bytes(each, bytes); });
+        if (resumable_ && (done || (is_salvaged_ && !at_.driver.maker_of(into).empty())))
+          resumable_->note_arrival(each.snapshot, into);
+        return done;
       };
       TRY(part == parts.back() && each.snapshot.empty() ? take_name(at_, each.id, receive) : receive(each.id));
     }
@@ -198,21 +223,21 @@ outcome<void> volume_receiver::receive_streams(const std::vector<incoming_volume
 
 // Equal size and time do not prove equal content. --checksum needs the sender's cooperation; --ignore-times does not,
 // but writes every file again. With either, only the blocks that differ are sent.
-outcome<void> volume_receiver::fill_tree(new_volume& into, rsync_session session, bool in_rounds) const {
+outcome<void> volume_receiver::fill_tree(new_volume& into, rsync_session session, bool in_rounds) {
   std::vector<std::string> compare;
-  if (base_) compare.emplace_back(offer_.confirmed ? "--checksum" : "--ignore-times");
-  if (in_rounds) {
-    TRY(receive_rounds(into.directory(), session, compare, from_.data()));
-  } else {
-    session.options.insert(session.options.end(), compare.begin(), compare.end());
-    TRY(session.run(rsync_session::way::receive, TRY(open_directory(into.directory())), from_.data()));
-  }
-  return offer_.confirmed ? session.apply_manifest(TRY(open_directory(into.directory())), from_.data())
-                          : outcome<void>{};
+  if (base_ || resumes_) compare.emplace_back(offer_.confirmed ? "--checksum" : "--ignore-times");
+  if (!in_rounds) session.options.insert(session.options.end(), compare.begin(), compare.end());
+  if (resumable_) session.partial_dir = random_hex(16);
+  auto tree = [&] { return open_directory(into.directory()); };
+  auto done = in_rounds ? receive_rounds(into.directory(), session, compare, from_.data())
+                        : session.run(rsync_session::way::receive, TRY(tree()), from_.data());
+  if (done && offer_.confirmed) done = session.apply_manifest(TRY(tree()), from_.data());
+  is_salvaged_ = !done && is_worth_keeping(done.error()) && session.salvage(TRY(tree()));
+  return done;
 }
 
 // What is beside a VM's disk by rsync, and then the disk, unless that arrives while the VM runs.
-outcome<void> volume_receiver::fill_with_disk(new_volume& into, const rsync_session& session, bool runs) const {
+outcome<void> volume_receiver::fill_with_disk(new_volume& into, const rsync_session& session, bool runs) {
   if (kind_ == backup_kind::machine)
     TRY(session.run(rsync_session::way::receive, TRY(open_directory(into.directory())), from_.data()));
   if (step_.args.contains("disk_holder")) return {};
@@ -223,31 +248,46 @@ outcome<void> volume_receiver::fill_with_disk(new_volume& into, const rsync_sess
   auto disk = TRY(into.create_disk(size));
   if (runs) return {};
   auto features = common(offer_);
-  auto base = base_ && features.disk_changes ? TRY(at_.driver.use(*base_)) : root_mount{};
+  bool has_base =
+      base_ && features.disk_changes && !at_.driver.maker_of(*base_).empty(); // a refresh repairs a lost disk
+  auto base = has_base ? TRY(at_.driver.use(*base_)) : root_mount{};
   auto base_disk = base.disk.empty() ? unique_fd{} : TRY(open_disk_at_rest(base.disk, false));
-  return disk_receiver{std::move(disk), std::move(base_disk)}.receive(from_.data(), features, session.moved);
+  disk_receiver receiver{std::move(disk), std::move(base_disk)};
+  auto done = receiver.receive(from_.data(), features, session.moved);
+  is_salvaged_ = !done && is_worth_keeping(done.error()) && receiver.copy_rest();
+  return done;
 }
 
-outcome<void> volume_receiver::receive_plain(const incoming_volume& volume, const volume_id& into) {
+// An unfinished volume needs the checks too: a dir pool would take one without a rootfs for an overlay on any image.
+outcome<void> volume_receiver::publish(new_volume& filled, const incoming_volume& volume) {
+  if (kind_ != backup_kind::disk) TRY(settle_received(filled.directory(), kind_, volume.idmap));
+  TRY(filled.publish());
+  if (resumable_) resumable_->note_arrival(volume.snapshot, volume.id);
+  base_ = volume.id;
+  return {};
+}
+
+outcome<void> volume_receiver::receive_plain(const incoming_volume& volume) {
   // Only the sender knows whether files may vanish.
   auto on_vanished = [this] {
     return offer_.confirmed ? outcome<void>{} : await_objection(from_.control(), objection_time);
   };
-  rsync_session session{context_.rsync, common(offer_).options(),
-                        [&](uint64_t bytes) { context_.progress(title_of(volume), bytes); }, on_vanished};
+  rsync_session session{context_.rsync, common(offer_).options(), [&](uint64_t bytes) { note_bytes(volume, bytes); },
+                        on_vanished};
+  if (auto kept = resumable_ ? resumable_->base_for(volume.snapshot) : std::nullopt) base_ = kept;
+  bool has_disk = layout_of(kind_).has_disk, is_current = volume.snapshot.empty();
   auto request = volume_request_of(step_);
   request.is_vm = kind_ == backup_kind::machine;
-  bool has_disk = layout_of(kind_).has_disk, is_current = volume.snapshot.empty();
   if (!has_disk) request.base = base_;
   request.disk_holder = get(step_.args, "disk_holder");
-  auto begun = TRY(at_.driver.begin_volume(into, request));
-  if (!begun) return fail(fault::already_exists, "The volume " + into.kind + '/' + into.name + " already exists");
+  auto begun = TRY(at_.driver.begin_volume(volume.id, request));
+  if (!begun)
+    return fail(fault::already_exists, "The volume " + volume.id.kind + '/' + volume.id.name + " already exists");
   bool in_rounds = is_current && offer_.rounds && offer_.confirmed && kind_ == backup_kind::container;
-  TRY(has_disk ? fill_with_disk(*begun, session, is_mirrored_ && is_current) : fill_tree(*begun, session, in_rounds));
-  if (kind_ != backup_kind::disk) TRY(settle_received(begun->directory(), kind_, volume.idmap));
-  TRY(begun->publish());
-  base_ = into;
-  return {};
+  auto filled =
+      has_disk ? fill_with_disk(*begun, session, is_mirrored_ && is_current) : fill_tree(*begun, session, in_rounds);
+  auto published = filled || is_salvaged_ ? publish(*begun, volume) : filled;
+  return filled ? published : filled;
 }
 
 outcome<void> volume_receiver::apply_size() const {
@@ -263,19 +303,27 @@ outcome<void> volume_receiver::apply_size() const {
   return at_.driver.limit_volume(volume_, bytes);
 }
 
+outcome<void> volume_receiver::receive_volumes(std::vector<incoming_volume> volumes) {
+  if (by_streams_) return receive_streams(volumes);
+  auto& current = volumes.back();
+  for (size_t i = 0; i + 1 < volumes.size(); ++i) TRY(receive_plain(volumes[i]));
+  return take_name(at_, volume_, [&](const volume_id& into) {
+    current.id = into;
+    return receive_plain(current);
+  });
+}
+
 outcome<void> volume_receiver::receive(const std::vector<std::pair<std::string, volume_id>>& snapshots) {
   std::vector<incoming_volume> volumes;
   volumes.reserve(snapshots.size() + 1);
   for (auto& [name, id] : snapshots) volumes.push_back({name, id, idmaps_[name]});
   volumes.push_back({"", volume_, idmaps_[""]});
-  if (by_streams_) {
-    TRY(receive_streams(volumes));
-  } else {
-    for (size_t i = 0; i < snapshots.size(); ++i) TRY(receive_plain(volumes[i], volumes[i].id));
-    TRY(take_name(at_, volume_, [&](const volume_id& into) { return receive_plain(volumes.back(), into); }));
-  }
-  TRY(await_confirmation(from_.control(), offer_.confirmed));
-  return apply_size();
+  auto done = receive_volumes(std::move(volumes));
+  if (done) done = await_confirmation(from_.control(), offer_.confirmed);
+  bool keeps = !done && is_worth_keeping(done.error());
+  if (resumable_) keeps ? resumable_->keep() : resumable_->discard();
+  if (keeps && resumable_->has_data()) context_.kept();
+  return done ? apply_size() : done;
 }
 
 } // namespace troupe

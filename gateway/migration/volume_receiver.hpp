@@ -2,6 +2,7 @@
 
 #include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_owner.hpp"
+#include "gateway/migration/resumable_transfer.hpp"
 #include "gateway/migration/transfer.hpp"
 
 namespace troupe {
@@ -39,17 +40,22 @@ public:
 private:
   outcome<void> check_offer() const;
   std::string obstacle_to_streams() const;
+  outcome<void> choose_transport();
+  outcome<void> receive_volumes(std::vector<incoming_volume> volumes);
   outcome<void> receive_streams(const std::vector<incoming_volume>& volumes);
-  outcome<void> receive_plain(const incoming_volume& volume, const volume_id& into);
-  outcome<void> fill_tree(new_volume& into, rsync_session session, bool in_rounds) const;
-  outcome<void> fill_with_disk(new_volume& into, const rsync_session& session, bool runs) const;
+  outcome<void> receive_plain(const incoming_volume& volume);
+  outcome<void> fill_tree(new_volume& into, rsync_session session, bool in_rounds);
+  outcome<void> fill_with_disk(new_volume& into, const rsync_session& session, bool runs);
+  outcome<void> publish(new_volume& filled, const incoming_volume& volume);
+  bool is_worth_keeping(const error& failure) const;
+  void note_bytes(const incoming_volume& volume, uint64_t bytes);
   outcome<void> apply_size() const;
-  std::string title_of(const incoming_volume& volume) const;
 
   transfer_link& from_;
   const volume_work& at_;
   saga_step step_;
   const receive_context& context_;
+  const principal& who_;
   const volume_id volume_;
   const backup_kind kind_;
   const bool may_stream_, is_refresh_, is_live_, is_mirrored_;
@@ -58,6 +64,10 @@ private:
   bool by_streams_ = false;
   std::string fallback_;          // why not, although the source's pool has streams
   std::optional<volume_id> base_; // what the next volume is a later state of
+  std::unique_ptr<resumable_transfer> resumable_;
+  uint64_t bytes_ = 0;       // that have arrived
+  bool resumes_ = false;     // an earlier attempt has left data
+  bool is_salvaged_ = false; // the transfer is cut, and the unfinished volume is fit to be kept
 };
 
 } // namespace troupe

@@ -151,6 +151,8 @@ std::string encode(const transfer_header& header) {
   if (header.awaits_stop) out.set_awaits_stop(true);
   if (header.shares_disk) out.set_shares_disk(true);
   if (!header.fallback.empty()) out.set_fallback(header.fallback);
+  if (!header.source.empty()) out.set_source(header.source);
+  if (header.resumes) out.set_resumes(true);
   for (auto& device : header.volumes) out.add_volumes(device);
   out.set_index_version(header.index_version);
   return out.SerializeAsString();
@@ -192,6 +194,8 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   out.awaits_stop = in.awaits_stop();
   out.shares_disk = in.shares_disk();
   out.fallback = harmless(in.fallback());
+  out.source = in.source();
+  out.resumes = in.resumes();
   out.volumes.assign(in.volumes().begin(), in.volumes().end());
   out.idmap = read_idmap(in);
   out.index_version = in.index_version();

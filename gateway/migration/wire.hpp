@@ -35,7 +35,8 @@ struct transfer_header {
   bool rounds = false, mirrors = false; // see migration.proto, as for the members below
   std::vector<std::string> volumes = {};
   bool awaits_stop = false, shares_disk = false;
-  std::string fallback = {};
+  std::string fallback = {}, source = {};
+  bool resumes = false;
 };
 
 constexpr unsigned index_version_max = 1;

@@ -39,16 +39,21 @@ public:
   outcome<std::optional<std::string>> receive(stream_input stream, stream_part, const volume_id& into,
                                               const std::string& idmap, const progress_sink& progress,
                                               const cancel_token* stop) override {
-    std::optional<std::string> id, description;
+    std::optional<std::string> description;
+    outcome<std::string> id; // empty until a stream is read
     auto fill = [&](new_volume& volume) -> outcome<void> {
-      id = TRY(read_stream(std::move(stream), volume.directory(), progress, stop));
+      id = read_stream(std::move(stream), volume.directory(), progress, stop);
+      if (!id && !(what_.keeps_unfinished && what_.keeps_unfinished(id.error()))) return tl::unexpected{id.error()};
       if (layout_of(what_.kind).has_disk && !has_root_disk(volume.directory()))
         return fail(fault::invalid, "The received volume has no disk");
       description = TRY(settle_received(volume.directory(), what_.kind, idmap));
       return {};
     };
-    TRY(driver_.fill_volume(into, fill, {.base = what_.base}));
-    if (!id) return fail(fault::already_exists, "The volume " + into.kind + '/' + into.name + " already exists");
+    auto filled = driver_.fill_volume(into, fill, {.base = what_.base});
+    if (!id) return tl::unexpected{id.error()};
+    TRY(filled);
+    if (id->empty())
+      return fail(fault::already_exists, "The volume " + into.kind + '/' + into.name + " already exists");
     auto base = TRY(driver_.use(into));
     last_ = received{std::move(base), std::move(*id)};
     what_.base = into;

@@ -5,6 +5,7 @@
 #include "backends/storage/dir/project_quota.hpp"
 #include "backends/storage/mounts.hpp"
 #include "backends/storage/overlay_marks.hpp"
+#include "backends/storage/partial_volume.hpp"
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/pool_volumes.hpp"
 #include "backends/storage/root_disk.hpp"
@@ -218,12 +219,22 @@ outcome<void> dir_driver::publish(staged_volume staged, const volume_id& id) con
   return published ? layout_.sync(id) : published;
 }
 
+// A copy of a partial volume would need its space twice, and could take longer than the sender waits.
+outcome<staged_volume> dir_driver::stage_from(const std::optional<volume_id>& base, const volume_id& id) {
+  auto staged = TRY(layout_.stage());
+  if (base && is_partial_volume(*base)) {
+    if (::rename(layout_.path(*base).c_str(), staged.path.c_str()) == 0) return staged;
+    return fail_errno(errno, "Cannot move " + layout_.path(*base));
+  }
+  TRY(make_directory(staged.path, id));
+  if (base) TRY(copy_files(TRY(use(*base)), staged.path, nested_subvolumes::flatten));
+  return staged;
+}
+
 outcome<new_volume_ptr> dir_driver::begin_volume(const volume_id& id, const volume_request& request) {
   if (TRY(layout_.is_made(id))) return nullptr;
   if (id.kind == "images") TRY(layout_.unseal(id));
-  auto staged = TRY(layout_.stage());
-  TRY(make_directory(staged.path, id));
-  if (request.base) TRY(copy_files(TRY(use(*request.base)), staged.path, nested_subvolumes::flatten));
+  auto staged = TRY(stage_from(request.base, id));
   return staged_directory(std::move(staged), id,
                           [this, id, holder = request.disk_holder](staged_volume made) -> outcome<void> {
                             if (!holder.empty()) TRY(shared_.value().link_disk(holder, id, made));

@@ -67,6 +67,7 @@ private:
   std::string lower_of(const volume_id& id) const; // name of the image; empty: not an overlay
   outcome<void> make_directory(const std::string& staged, const volume_id& id) const;
   outcome<void> fill_overlay(const std::string& directory, const std::string& image) const;
+  outcome<staged_volume> stage_from(const std::optional<volume_id>& base, const volume_id& id);
   outcome<void> publish(staged_volume staged, const volume_id& id) const;
   outcome<void> copy_volume(const volume_id& source, const volume_id& target, const cancel_token* stop) const;
   outcome<root_mount> locate(const volume_id& id);
