@@ -11,6 +11,7 @@ set_source_files_properties(migration/wire.cpp PROPERTIES COMPILE_OPTIONS "-isys
   OBJECT_DEPENDS ${CMAKE_CURRENT_BINARY_DIR}/migration.pb.h)
 
 troupe_library(gateway USES troupe_actors troupe_wire CapnProto::capnp-rpc Boost::headers wslay::wslay OpenSSL::SSL re2::re2)
+target_link_libraries(troupe_gateway PRIVATE zstd::zstd)
 troupe_compile_fast(troupe_gateway)
 troupe_thin_archives()
 troupe_prelude(troupe_gateway actors <actors/prelude.hpp>)

@@ -195,6 +195,7 @@ constexpr config_key server_rows[] = {
     {"loki.loglevel", ascii, "info", "Lowest level of the log lines that are sent", {.choices = "trace debug info warn warning error fatal panic"}},
     {"loki.types", loki_types, "lifecycle,logging", "Event types that are sent to Loki"},
     {"metrics.history.interval", forms::range<0, 60>, "60", "Seconds between two samples of the usage history; 0: none are taken"},
+    {"migration.compression_algorithm", ascii, "none", "Compression of the volumes that this server sends to or receives from another one", {.choices = "none zstd"}},
     {"migration.resume_expiry", forms::span, "1d", "How long the data of a cut transfer is kept for its repetition; 0d: it is not kept"},
     {"network.ovn.ca_cert", pem_certificate, "", "CA of OVN's databases, in PEM. If unset, /etc/ovn/ovn-central.crt"},
     {"network.ovn.client_cert", pem_certificate, "", "Client certificate for OVN, in PEM. If unset, /etc/ovn/cert_host"},

@@ -70,6 +70,7 @@ outcome<outgoing> gather_custom(const services& with, const sending& what, bool 
   out.project = what.project;
   out.name = what.name;
   out.id = id_of_record(records, {table::custom_volumes, where.key()}).id;
+  out.wants_compression = wants_compression(records);
   out.custom = record;
   if (!what.snapshot.empty()) {
     out.volume = volume_named(volume_of(TRY(find_volume_snapshot(records, where, what.snapshot))));
@@ -191,6 +192,7 @@ outcome<outgoing> gather(const services& with, const sending& what) {
   out.type = spec->read([](auto s) { return s.getType(); });
   out.departs = records.get(table::counters, departure_mark(key)).has_value();
   out.runs = runs && what.snapshot.empty();
+  out.wants_compression = wants_compression(records);
   out.allow_inconsistent = what.may_change;
   out.stops_late = what.stop_late && out.runs && !out.is_machine();
   if (out.stops_late && spec->read([](auto s) { return s.getEphemeral(); }))

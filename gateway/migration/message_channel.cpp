@@ -67,7 +67,7 @@ void message_channel::came(std::string data, bool binary) {
   tell();
 }
 
-message_channel::state message_channel::take(message& into) {
+message_channel::state message_channel::take_as_sent(message& into) {
   bool go_on = false;
   {
     std::lock_guard guard{lock_};
@@ -80,6 +80,22 @@ message_channel::state message_channel::take(message& into) {
   }
   if (go_on) socket_->pause(false);
   return state::message;
+}
+
+message_channel::state message_channel::take(message& into) {
+  auto now = damage_ ? state::closed : take_as_sent(into);
+  if (now != state::message || !compression_ || into.ends_part()) return now;
+  auto plain = compression_->decompress(into.data);
+  if (!plain) damage_ = plain.error();
+  into.data = std::move(plain).value_or("");
+  return damage_ ? state::closed : now;
+}
+
+outcome<void> message_channel::with_compression(bool compresses, const std::function<outcome<void>()>& work) {
+  if (compresses) compression_ = std::make_unique<message_compression>();
+  auto done = work();
+  compression_.reset();
+  return damage_ ? tl::unexpected{*damage_} : done;
 }
 
 outcome<message_channel::message> message_channel::receive(std::chrono::milliseconds within) {
@@ -116,7 +132,13 @@ bool message_channel::note_sent(bool is_sent) const {
   return is_sent;
 }
 
-bool message_channel::send(std::string data) const { return note_sent(socket_->send_binary(std::move(data))); }
+bool message_channel::send(std::string data) const {
+  if (!compression_) return note_sent(socket_->send_binary(std::move(data)));
+  constexpr size_t step = message_compression::message_bytes_max;
+  for (size_t at = 0; at < data.size(); at += step)
+    if (!note_sent(socket_->send_binary(compression_->compress(std::string_view{data}.substr(at, step))))) return false;
+  return true;
+}
 
 outcome<void> message_channel::push(std::string data) const {
   while (!has_room()) {

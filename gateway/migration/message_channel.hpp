@@ -1,11 +1,13 @@
 #pragma once
 
 #include "gateway/http/http_server.hpp"
+#include "gateway/migration/message_compression.hpp"
 
 #include <atomic>
 #include <chrono>
 #include <deque>
 #include <mutex>
+#include <optional>
 
 namespace troupe {
 
@@ -28,6 +30,9 @@ public:
   };
   enum class state : uint8_t { message, nothing, closed };
   state take(message& into); // without waiting
+  /// Runs `work`. If `compresses`, the binary messages that it sends and takes are compressed, and a large one arrives
+  /// as several. Both sides must do this between the same two parts.
+  outcome<void> with_compression(bool compresses, const std::function<outcome<void>()>& work);
   /// fault::timed_out, or backend_failed when the peer is gone.
   outcome<message> receive(std::chrono::milliseconds within);
   /// All binary messages up to the end of the part, joined; fault::too_large beyond `bytes_max`.
@@ -51,12 +56,15 @@ private:
   void begin();
   void came(std::string data, bool binary);
   void tell() const;
+  state take_as_sent(message& into);
   bool note_sent(bool is_sent) const;
 
   const std::shared_ptr<websocket> socket_;
   unique_fd changed_;
   mutable std::atomic<bool> has_broken_ = false;
-  mutable std::mutex lock_; // guards all below
+  std::unique_ptr<message_compression> compression_;
+  std::optional<error> damage_; // why it counts as closed, although it is not
+  mutable std::mutex lock_;     // guards all below
   std::deque<message> waiting_;
   size_t waiting_bytes_ = 0;
   bool paused_ = false;

@@ -51,6 +51,10 @@ terms_sink transfer_reporter::of_terms() {
     self->show("migration_transport", answer.streams.empty() ? "rsync" : answer.streams);
     if (!answer.fallback.empty()) self->show("migration_fallback", answer.fallback);
     if (answer.resumes) self->show("migration_resumed", "true");
+    if (answer.compresses.value_or(false))
+      self->show("migration_compression", "zstd");
+    else if (wants_compression(self->with_.db.read()))
+      self->show("migration_compression", "none: the other server does not support zstd");
   };
 }
 

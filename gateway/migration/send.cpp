@@ -71,6 +71,7 @@ outcome<transfer_header> offer_of(const outgoing& what) {
   out.index_version = index_version_max;
   out.confirmed = true;
   out.source = what.id;
+  out.compresses = what.wants_compression;
   out.rounds = what.stops_late;
   out.idmap = TRY(idmap_of(what, what.volume));
   for (auto& [offer, volume] : what.snapshots) {
@@ -236,10 +237,9 @@ outcome<std::vector<bool>> exchange_guids(message_channel& data, volume_streams&
 
 // Each as what it has besides the one before.
 outcome<void> send_streams(const outgoing& what, const transfer_header& answer, const std::vector<sent_volume>& volumes,
-                           message_channel& data, const transfer_progress& progress) {
+                           const std::vector<bool>& is_there, message_channel& data,
+                           const transfer_progress& progress) {
   auto& streams = *what.driver->streams();
-  std::vector<bool> is_there(volumes.size());
-  if (answer.streams == "zfs") is_there = TRY(exchange_guids(data, streams, volumes, answer.refresh));
   if (answer.streams == "btrfs") TRY(send_subvolume_list(data, streams, volumes));
   for (auto part : streams.parts_of(what.kind()))
     for (size_t i = 0; i < volumes.size(); ++i) {
@@ -391,8 +391,13 @@ outcome<transfer_header> send_volumes(transfer_link& to, const outgoing& what, c
   auto volumes = by_streams ? TRY(volumes_for_streams(what)).volumes : std::vector<sent_volume>{};
   if (by_streams && volumes.empty())
     return fail(fault::busy, "The volume has changed so that streams cannot hold it; try again");
-  auto sent = by_streams ? send_streams(what, *answer, std::exchange(volumes, {}), to.data(), report.progress)
-                         : send_by_rsync(what, *answer, rsync, to.data(), report);
+  std::vector<bool> is_there(volumes.size());
+  if (answer->streams == "zfs")
+    is_there = TRY(exchange_guids(to.data(), *what.driver->streams(), volumes, answer->refresh));
+  auto sent = to.data().with_compression(answer->compresses.value_or(false), [&] {
+    return by_streams ? send_streams(what, *answer, std::exchange(volumes, {}), is_there, to.data(), report.progress)
+                      : send_by_rsync(what, *answer, rsync, to.data(), report);
+  });
   if (sent && answer->confirmed && !to.accept())
     return fail(fault::backend_failed, "The other server has closed the connection");
   return sent.and_then([&] { return answer; });

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/config/server_keys.hpp"
 #include "actors/instances/move_guard.hpp"
 #include "actors/records/root_volumes.hpp"
 #include "actors/storage/pools.hpp"
@@ -22,6 +23,10 @@ using transfer_progress = std::function<void(const std::string& part, uint64_t b
 
 /// Called with the target's answer to the offer, which says how the data travels.
 using terms_sink = std::function<void(const transfer_header& answer)>;
+
+inline bool wants_compression(const snapshot& records) {
+  return server_text(records, "migration.compression_algorithm") == "zstd";
+}
 
 /// Of the instance's volume, and of its snapshots' volumes by their names.
 struct transfer_notes {
@@ -59,7 +64,8 @@ struct outgoing {
   bool stops_late = false;         // a running container, before the last of its rounds
   bool is_attached = false;        // a custom volume that is sent with its running VM
   device_map devices = {};         // of a VM that runs on the way
-  uint64_t bandwidth = 0;          // of such a VM, in bytes a second; 0: no limit
+  bool wants_compression = false;
+  uint64_t bandwidth = 0; // of such a VM, in bytes a second; 0: no limit
   /// The custom volume of one of those devices.
   std::function<outcome<outgoing>(const std::string& device)> volume_of = {};
   bool is_machine() const { return type == schema::InstanceType::VIRTUAL_MACHINE; }

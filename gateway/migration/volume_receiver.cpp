@@ -142,6 +142,7 @@ outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& 
   if (by_streams_) out.streams = offer_.streams;
   out.fallback = fallback_;
   out.resumes = resumes_;
+  out.compresses = compresses_ = offer_.compresses && (*offer_.compresses || wants_compression(at_.db.read()));
   out.compressed_streams = offer_.compressed_streams;
   out.by_disk = layout_of(kind_).has_disk;
   out.features = common(offer_);
@@ -318,7 +319,7 @@ outcome<void> volume_receiver::receive(const std::vector<std::pair<std::string, 
   volumes.reserve(snapshots.size() + 1);
   for (auto& [name, id] : snapshots) volumes.push_back({name, id, idmaps_[name]});
   volumes.push_back({"", volume_, idmaps_[""]});
-  auto done = receive_volumes(std::move(volumes));
+  auto done = from_.data().with_compression(compresses_, [&] { return receive_volumes(std::move(volumes)); });
   if (done) done = await_confirmation(from_.control(), offer_.confirmed);
   bool keeps = !done && is_worth_keeping(done.error());
   if (resumable_) keeps ? resumable_->keep() : resumable_->discard();

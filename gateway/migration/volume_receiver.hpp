@@ -65,7 +65,8 @@ private:
   std::string fallback_;          // why not, although the source's pool has streams
   std::optional<volume_id> base_; // what the next volume is a later state of
   std::unique_ptr<resumable_transfer> resumable_;
-  uint64_t bytes_ = 0;       // that have arrived
+  uint64_t bytes_ = 0; // that have arrived
+  bool compresses_ = false;
   bool resumes_ = false;     // an earlier attempt has left data
   bool is_salvaged_ = false; // the transfer is cut, and the unfinished volume is fit to be kept
 };

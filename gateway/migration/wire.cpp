@@ -153,6 +153,7 @@ std::string encode(const transfer_header& header) {
   if (!header.fallback.empty()) out.set_fallback(header.fallback);
   if (!header.source.empty()) out.set_source(header.source);
   if (header.resumes) out.set_resumes(true);
+  if (header.compresses) out.set_compresses(*header.compresses);
   for (auto& device : header.volumes) out.add_volumes(device);
   out.set_index_version(header.index_version);
   return out.SerializeAsString();
@@ -196,6 +197,7 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   out.fallback = harmless(in.fallback());
   out.source = in.source();
   out.resumes = in.resumes();
+  if (in.has_compresses()) out.compresses = in.compresses();
   out.volumes.assign(in.volumes().begin(), in.volumes().end());
   out.idmap = read_idmap(in);
   out.index_version = in.index_version();

@@ -37,6 +37,7 @@ struct transfer_header {
   bool awaits_stop = false, shares_disk = false;
   std::string fallback = {}, source = {};
   bool resumes = false;
+  std::optional<bool> compresses = {}; // nullopt: the server cannot
 };
 
 constexpr unsigned index_version_max = 1;
