@@ -54,6 +54,8 @@ struct series_request {
   /// Asked when a stream breaks off. True: its volume gets its name as it is, if the driver can do that and the files
   /// pass the checks of a received volume. The stream fails nevertheless.
   std::function<bool(const error& why)> keeps_unfinished = {};
+  config_map origins =
+      {}; // the sender's `id_of` for the snapshots that will arrive, by the names of their volumes here
 };
 
 /// What drivers can do whose volumes travel in their backend's own form (`storage_traits::streams`). All calls block.
@@ -67,6 +69,11 @@ public:
   virtual outcome<void> check(const root_mount& volume, const root_mount* base) = 0;
   /// How streams name the volume that they are of.
   virtual outcome<std::string> id_of(const root_mount& volume) = 0;
+  /// Whether the volume is known to be unchangeable, so that it can be sent without a copy.
+  virtual bool is_fixed(const root_mount&) { return false; }
+  /// The sender's `id_of` for the snapshot of which this one is an exact copy (`series_request::origins`), so that the
+  /// sender's streams can build on it. Empty: there is none.
+  virtual std::string origin_of(const volume_id&) { return {}; }
   virtual outcome<std::unique_ptr<outgoing_stream>> send(const stream_request& what, int into) = 0;
   virtual std::unique_ptr<stream_series> receive(series_request what) = 0;
 };

@@ -31,15 +31,15 @@ outcome<batch> receive_known_volume(transfer_link& from, store& db, storage_driv
   volume_receiver receiver{from, at, act.step(), context, act.head->who};
   auto offers = TRY(receiver.read_offer()).snapshots;
   if (!act.arg("disk_holder").empty()) {
-    TRY(receiver.answer({}));
+    TRY(receiver.answer({}, {}));
     return receiver.receive({}).map([] { return batch{}; });
   }
   auto kept = TRY(validate_volume_offer(db.read(), act.step(), offers));
   std::vector<std::string> wanted;
   for (auto& offer : offers)
     if (!kept.contains(offer.name)) wanted.push_back(offer.name);
-  auto index = TRY(receiver.answer(wanted));
-  if (auto common = TRY(receiver.find_common(kept)))
+  auto index = TRY(receiver.answer(wanted, kept));
+  if (auto common = TRY(receiver.find_common()))
     for (size_t i = *common; i < offers.size(); ++i) kept.erase(offers[i].name);
   static const nlohmann::json none;
   auto list = "/config/VolumeSnapshots"_json_pointer;
@@ -63,17 +63,16 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   std::ranges::transform(taken, std::back_inserter(wanted), name_of_taken);
   auto spec = input_of<spec_record>(act);
   auto id = spec ? spec->read([](auto s) { return s.getId(); }) : 0;
-  auto notes = notes_in_index(TRY(receiver.answer(wanted, id)));
-  bool has_record = is_true(act.arg("same")) || !act.arg("base").empty(); // which keeps its keys
-  if (!has_record) receiver.add_options(TRY(adopt_options(db.read(), at.pool, notes.own.config)));
-  if (!has_record && is_tenant(act.head->who))
-    TRY(check_mount_options(find_project(db.read(), act.head->project), get(notes.own.config, "block.mount_options")));
   std::map<std::string, volume_id> kept;
   for (auto& each : snapshots_of(db.read(), act.arg("project"), act.arg("name")))
     if (std::ranges::count(wanted, name_of_taken(each)) == 0)
       kept.emplace(name_of_taken(each), volume_named(volume_of(each)));
-  if (auto common = TRY(receiver.find_common(kept)))
-    taken = TRY(judge_offer(db.read(), step, offer.snapshots, *common));
+  auto notes = notes_in_index(TRY(receiver.answer(wanted, std::move(kept), id)));
+  bool has_record = is_true(act.arg("same")) || !act.arg("base").empty(); // which keeps its keys
+  if (!has_record) receiver.add_options(TRY(adopt_options(db.read(), at.pool, notes.own.config)));
+  if (!has_record && is_tenant(act.head->who))
+    TRY(check_mount_options(find_project(db.read(), act.head->project), get(notes.own.config, "block.mount_options")));
+  if (auto common = TRY(receiver.find_common())) taken = TRY(judge_offer(db.read(), step, offer.snapshots, *common));
   std::vector<std::pair<std::string, volume_id>> snapshots;
   for (auto& each : taken) {
     snapshots.emplace_back(name_of_taken(each), volume_named(received_volume(step, snapshots.size())));

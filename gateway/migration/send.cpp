@@ -43,9 +43,12 @@ outcome<stream_sources> volumes_for_streams(const outgoing& what) {
   if (what.live() || what.stops_late || what.is_attached)
     return stream_sources{{}, "Streams cannot follow the changes of a running instance"};
   std::vector<sent_volume> out;
-  bool are_fixed = layout_of(what.kind()).is_instance; // custom snapshots that an older release took are writable
-  for (auto& [offer, id] : what.snapshots)
-    out.push_back({offer.name, TRY(are_fixed ? what.driver->use(id) : what.driver->use_copy(id))});
+  for (auto& [offer, id] : what.snapshots) {
+    auto volume = TRY(what.driver->use(id));
+    // Custom snapshots that an older release took are writable.
+    if (!layout_of(what.kind()).is_instance && !streams->is_fixed(volume)) volume = TRY(what.driver->use_copy(id));
+    out.push_back({offer.name, std::move(volume)});
+  }
   out.push_back({"", TRY(what.driver->use_copy(what.volume))});
   for (size_t i = 0; i < out.size(); ++i)
     if (auto fits = streams->check(out[i].volume, i > 0 ? &out[i - 1].volume : nullptr); !fits)
@@ -66,6 +69,8 @@ outcome<transfer_header> offer_of(const outgoing& what) {
   auto sources = TRY(volumes_for_streams(what));
   if (!sources.volumes.empty()) out.streams = what.driver->traits().streams;
   out.fallback = sources.obstacle;
+  for (auto& each : sources.volumes)
+    if (!each.snapshot.empty()) out.stream_ids.push_back(TRY(what.driver->streams()->id_of(each.volume)));
   out.compressed_streams = true;
   out.by_disk = layout_of(what.kind()).has_disk;
   out.index_version = index_version_max;
@@ -221,45 +226,66 @@ outcome<void> send_subvolume_list(message_channel& data, volume_streams& streams
   return fail(fault::backend_failed, "The other server has closed the connection");
 }
 
-// Returns for each volume whether the target of a refresh has it already.
-outcome<std::vector<bool>> exchange_guids(message_channel& data, volume_streams& streams,
-                                          const std::vector<sent_volume>& volumes, bool refresh) {
+bool is_wanted(const transfer_header& answer, const std::string& name) {
+  return !(answer.refresh || answer.shares_disk) ||
+         std::find(answer.snapshot_names.begin(), answer.snapshot_names.end(), name) != answer.snapshot_names.end();
+}
+
+// The ZFS snapshots that the target of a refresh has already.
+outcome<snapshot_guids> exchange_guids(message_channel& data, volume_streams& streams,
+                                       const std::vector<sent_volume>& volumes, bool refresh) {
   snapshot_guids ours;
   for (auto& each : volumes)
     if (!each.snapshot.empty()) ours.emplace_back(each.snapshot, TRY(streams.id_of(each.volume)));
   TRY(send_guids(data, ours));
   auto theirs = refresh ? TRY(receive_guids(data)) : snapshot_guids{};
-  std::vector<bool> out(volumes.size());
-  for (size_t i = 0; i < ours.size(); ++i)
-    out[i] = std::ranges::count(theirs, ours[i].second, &snapshot_guids::value_type::second) > 0;
-  return out;
+  std::erase_if(ours, [&](auto& one) {
+    return std::ranges::count(theirs, one.second, &snapshot_guids::value_type::second) == 0;
+  });
+  return ours;
 }
 
-// Each as what it has besides the one before.
-outcome<void> send_streams(const outgoing& what, const transfer_header& answer, const std::vector<sent_volume>& volumes,
-                           const std::vector<bool>& is_there, message_channel& data,
-                           const transfer_progress& progress) {
+struct stream_chain {
+  std::vector<sent_volume> volumes;     // each is sent as its difference to the one before
+  std::optional<sent_volume> base = {}; // of the first; the target has it
+};
+
+// Leaves out the snapshots that the target has.
+outcome<stream_chain> chain_of_streams(const outgoing& what, const transfer_header& answer, message_channel& data) {
+  auto volumes = TRY(volumes_for_streams(what)).volumes;
+  if (volumes.empty()) return fail(fault::busy, "The volume has changed so that streams cannot hold it; try again");
+  bool by_guids = answer.streams == "zfs";
+  auto shared =
+      by_guids ? TRY(exchange_guids(data, *what.driver->streams(), volumes, answer.refresh)) : snapshot_guids{};
+  auto base = shared.empty() ? answer.base_snapshot : shared.back().first;
+  stream_chain out;
+  for (auto& each : volumes) {
+    bool is_there = by_guids ? std::ranges::count(shared, each.snapshot, &snapshot_guids::value_type::first) > 0
+                             : !is_wanted(answer, each.snapshot);
+    if (each.snapshot.empty() || !is_there)
+      out.volumes.push_back(std::move(each));
+    else if (each.snapshot == base)
+      out.base = std::move(each);
+  }
+  if (out.base || base.empty()) return out;
+  return fail(fault::invalid, "The other server builds on a snapshot that was not offered");
+}
+
+outcome<void> send_streams(const outgoing& what, const transfer_header& answer, const stream_chain& chain,
+                           message_channel& data, const transfer_progress& progress) {
   auto& streams = *what.driver->streams();
-  if (answer.streams == "btrfs") TRY(send_subvolume_list(data, streams, volumes));
-  for (auto part : streams.parts_of(what.kind()))
-    for (size_t i = 0; i < volumes.size(); ++i) {
-      if (is_there[i]) continue;
-      auto& [snapshot, volume] = volumes[i];
-      auto name = snapshot.empty() ? what.name : what.name + "/" + snapshot;
-      stream_request stream{volume,
-                            i > 0 ? &volumes[i - 1].volume : nullptr,
-                            part,
-                            snapshot,
-                            answer.compressed_streams,
-                            i > 0 ? volumes[i - 1].snapshot : ""};
+  if (answer.streams == "btrfs") TRY(send_subvolume_list(data, streams, chain.volumes));
+  for (auto part : streams.parts_of(what.kind())) {
+    const auto* base = chain.base ? &*chain.base : nullptr;
+    for (auto& each : chain.volumes) {
+      auto name = each.snapshot.empty() ? what.name : what.name + "/" + each.snapshot;
+      stream_request stream{each.volume,   base ? &base->volume : nullptr, part,
+                            each.snapshot, answer.compressed_streams,      base ? base->snapshot : ""};
       TRY(send_part(data, streams, stream, [&](uint64_t bytes) { progress(name, bytes); }));
+      base = &each;
     }
+  }
   return {};
-}
-
-bool is_wanted(const transfer_header& answer, const std::string& name) {
-  return !(answer.refresh || answer.shares_disk) ||
-         std::find(answer.snapshot_names.begin(), answer.snapshot_names.end(), name) != answer.snapshot_names.end();
 }
 
 outcome<void> send_by_rsync(const outgoing& what, const transfer_header& answer, const std::string& rsync,
@@ -370,8 +396,8 @@ outcome<transfer_header> send_volumes(transfer_link& to, const outgoing& what, c
   if (!reply) return tl::unexpected{reply.error()};
   auto answer = decode_header(reply->data);
   if (!answer) return tl::unexpected{answer.error()};
-  bool by_streams =
-      !offer.streams.empty() && answer->streams == offer.streams && (!answer->refresh || offer.streams == "zfs");
+  bool by_streams = !offer.streams.empty() && answer->streams == offer.streams &&
+                    (!answer->refresh || offer.streams == "zfs" || !answer->base_snapshot.empty());
   if (!by_streams && (!answer->streams.empty() || !(offer.by_disk ? answer->by_disk : answer->by_rsync)))
     return fail(fault::unsupported, "The other server does not support rsync");
   if (what.live() && !answer->mirrors && std::ranges::any_of(what.devices, is_further_disk))
@@ -388,14 +414,9 @@ outcome<transfer_header> send_volumes(transfer_link& to, const outgoing& what, c
   if (answer->index_version > 0)
     if (auto sent = send_index(to.data(), index_of(what, offer)); !sent) return tl::unexpected{sent.error()};
   // The copy is taken only now, after a move has paused the instance.
-  auto volumes = by_streams ? TRY(volumes_for_streams(what)).volumes : std::vector<sent_volume>{};
-  if (by_streams && volumes.empty())
-    return fail(fault::busy, "The volume has changed so that streams cannot hold it; try again");
-  std::vector<bool> is_there(volumes.size());
-  if (answer->streams == "zfs")
-    is_there = TRY(exchange_guids(to.data(), *what.driver->streams(), volumes, answer->refresh));
+  auto chain = by_streams ? TRY(chain_of_streams(what, *answer, to.data())) : stream_chain{};
   auto sent = to.data().with_compression(answer->compresses.value_or(false), [&] {
-    return by_streams ? send_streams(what, *answer, std::exchange(volumes, {}), is_there, to.data(), report.progress)
+    return by_streams ? send_streams(what, *answer, std::exchange(chain, {}), to.data(), report.progress)
                       : send_by_rsync(what, *answer, rsync, to.data(), report);
   });
   if (sent && answer->confirmed && !to.accept())

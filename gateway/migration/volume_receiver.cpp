@@ -20,7 +20,7 @@
 namespace troupe {
 namespace {
 
-constexpr size_t index_bytes_max = 16 << 20;
+constexpr size_t index_bytes_max = 16 << 20, stream_id_bytes_max = 128;
 constexpr uint64_t stream_bytes_max = uint64_t{1} << 44; // the disk is the limit, as with rsync
 constexpr uint64_t lxd_disk_unit = 8192;                 // LXD rounds the size of a disk up to this
 constexpr uint64_t disk_rounding_max = 4 << 20;          // and LVM to an extent
@@ -93,19 +93,31 @@ outcome<void> volume_receiver::check_offer() const {
   return {};
 }
 
+// Equal names and dates do not prove that two snapshots have the same content, which a stream relies on.
+std::string volume_receiver::newest_exact_copy() const {
+  if (!is_refresh_ || offer_.streams.empty() || offer_.streams != at_.driver.traits().streams) return {};
+  for (auto name = offer_.snapshot_names.rbegin(); name != offer_.snapshot_names.rend(); ++name) {
+    auto id = get(stream_ids_, *name);
+    if (!id.empty() && kept_.contains(*name) && at_.driver.streams()->origin_of(kept_.at(*name)) == id) return *name;
+  }
+  return {};
+}
+
 // Why the offered streams cannot be accepted; empty if they can.
 std::string volume_receiver::obstacle_to_streams() const {
   auto& streams = offer_.streams;
   if (streams != at_.driver.traits().streams) return "The target's storage pool cannot receive " + streams + " streams";
   if (!may_stream_) return "Only an administrator of the target may send " + streams + " streams";
-  // A refreshed volume is a later state of what is here. Only the GUIDs of ZFS say whether a stream builds on that.
-  bool can_refresh = streams == "zfs" && step_.args.contains("snapshots") && !is_true(get(step_.args, "same"));
+  // ZFS compares GUIDs after the answer, and sends everything if none is shared.
+  bool can_refresh = (streams == "zfs" || !base_snapshot_.empty()) && step_.args.contains("snapshots") &&
+                     !is_true(get(step_.args, "same"));
   return is_refresh_ && !can_refresh ? "The two servers have no snapshot in common that streams can build on" : "";
 }
 
 // Only rsync and the digests of disks can verify the data of a cut transfer. Continuing ZFS streams or RBD diffs that
 // way would cost the snapshots their descent, on which later streams rely.
 outcome<void> volume_receiver::choose_transport() {
+  base_snapshot_ = newest_exact_copy();
   fallback_ = offer_.streams.empty() ? offer_.fallback : obstacle_to_streams();
   by_streams_ = !offer_.streams.empty() && fallback_.empty();
   bool may_resume = offer_.confirmed && common(offer_).disk_changes && !is_mirrored_ &&
@@ -116,6 +128,7 @@ outcome<void> volume_receiver::choose_transport() {
   if (!by_streams_ && !offer_.by_rsync && !offer_.by_disk)
     return fail(fault::unsupported, "The other server does not support rsync");
   if (is_refresh_ && !by_streams_) base_ = volume_named(get(step_.args, "base"));
+  if (by_streams_ && !base_snapshot_.empty()) base_ = kept_.at(base_snapshot_);
   return {};
 }
 
@@ -126,6 +139,9 @@ outcome<transfer_header> volume_receiver::read_offer() {
     offer_.snapshot_names.clear();
   }
   TRY(check_offer());
+  for (size_t i = 0; i < std::min(offer_.stream_ids.size(), offer_.snapshot_names.size()); ++i)
+    if (offer_.stream_ids[i].size() <= stream_id_bytes_max)
+      stream_ids_[offer_.snapshot_names[i]] = offer_.stream_ids[i];
   idmaps_[""] = get(step_.args, "idmap", offer_.idmap);
   for (auto& each : offer_.snapshots) {
     idmaps_[each.name] = get(each.config, idmap_key(kind_), layout_of(kind_).is_instance ? offer_.idmap : "[]");
@@ -135,11 +151,14 @@ outcome<transfer_header> volume_receiver::read_offer() {
   return offer_;
 }
 
-outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& wanted, uint64_t instance) {
+outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& wanted,
+                                                std::map<std::string, volume_id> kept, uint64_t instance) {
+  kept_ = std::move(kept);
   TRY(choose_transport());
   transfer_header out;
   out.instance = instance;
   if (by_streams_) out.streams = offer_.streams;
+  if (by_streams_) out.base_snapshot = base_snapshot_;
   out.fallback = fallback_;
   out.resumes = resumes_;
   out.compresses = compresses_ = offer_.compresses && (*offer_.compresses || wants_compression(at_.db.read()));
@@ -174,7 +193,7 @@ outcome<nlohmann::json> volume_receiver::answer(const std::vector<std::string>& 
 }
 
 // The streams build on the newest snapshot up to which both sides have the same ones.
-outcome<std::optional<size_t>> volume_receiver::find_common(const std::map<std::string, volume_id>& kept) {
+outcome<std::optional<size_t>> volume_receiver::find_common() {
   if (!by_streams_ || offer_.streams != "zfs") return std::nullopt;
   auto theirs = TRY(receive_guids(from_.data()));
   if (!is_refresh_) return std::nullopt;
@@ -182,11 +201,11 @@ outcome<std::optional<size_t>> volume_receiver::find_common(const std::map<std::
     return fail(fault::invalid, "The other server's two lists of snapshots differ");
   snapshot_guids shared;
   for (auto& [name, guid] : theirs) {
-    if (!kept.contains(name)) break;
-    auto ours = TRY(at_.driver.use(kept.at(name)));
+    if (!kept_.contains(name)) break;
+    auto ours = TRY(at_.driver.use(kept_.at(name)));
     if (TRY(at_.driver.streams()->id_of(ours)) != guid) break;
     shared.emplace_back(name, guid);
-    base_ = kept.at(name);
+    base_ = kept_.at(name);
   }
   TRY(send_guids(from_.data(), shared));
   return shared.size();
@@ -206,7 +225,10 @@ outcome<void> volume_receiver::receive_streams(const std::vector<incoming_volume
   if (offer_.streams == "btrfs") TRY(receive_list(from_.data(), volumes.size()));
   auto& streams = *at_.driver.streams();
   auto keeps = [this](const error& failure) { return is_salvaged_ = is_worth_keeping(failure); };
-  auto series = streams.receive({kind_, stream_bytes_max, volume_request_of(step_).options, base_, keeps});
+  series_request request{kind_, stream_bytes_max, volume_request_of(step_).options, base_, keeps};
+  for (auto& each : volumes)
+    if (stream_ids_.contains(each.snapshot)) request.origins[each.id.name] = stream_ids_[each.snapshot];
+  auto series = streams.receive(std::move(request));
   auto parts = streams.parts_of(kind_);
   for (auto part : parts)
     for (auto& each : volumes) {

@@ -25,13 +25,15 @@ public:
 
   /// Reads and validates the sender's offer. The keys that say how IDs are stored are taken out of its snapshots.
   outcome<transfer_header> read_offer();
-  /// `wanted`: the snapshots that are not here yet. Returns the sender's index, or null if it has none.
-  outcome<nlohmann::json> answer(const std::vector<std::string>& wanted, uint64_t instance = 0);
+  /// `wanted`: the snapshots that are not here yet. `kept`: the volumes of those that are, by name. Returns the
+  /// sender's index, or null if it has none.
+  outcome<nlohmann::json> answer(const std::vector<std::string>& wanted, std::map<std::string, volume_id> kept,
+                                 uint64_t instance = 0);
   /// Adds keys of the driver that the sender's index has for the volume.
   void add_options(const config_map& options) { step_ = with_options(std::move(step_), options); }
-  /// `kept`: the volumes of the offered snapshots that are here, by name. Returns how many of the first offered
-  /// snapshots will not be sent, if streams decide that; then all others are sent, wanted or not.
-  outcome<std::optional<size_t>> find_common(const std::map<std::string, volume_id>& kept);
+  /// Returns how many of the first offered snapshots will not be sent, if streams decide that; then all others are
+  /// sent, wanted or not.
+  outcome<std::optional<size_t>> find_common();
   /// The snapshots that are sent, oldest first, and then the volume itself.
   outcome<void> receive(const std::vector<std::pair<std::string, volume_id>>& snapshots);
   /// As offered, for a snapshot; for the volume itself if the name is empty.
@@ -39,6 +41,7 @@ public:
 
 private:
   outcome<void> check_offer() const;
+  std::string newest_exact_copy() const;
   std::string obstacle_to_streams() const;
   outcome<void> choose_transport();
   outcome<void> receive_volumes(std::vector<incoming_volume> volumes);
@@ -60,7 +63,10 @@ private:
   const backup_kind kind_;
   const bool may_stream_, is_refresh_, is_live_, is_mirrored_;
   transfer_header offer_;
-  config_map idmaps_; // by snapshot
+  config_map idmaps_;     // by snapshot
+  config_map stream_ids_; // the same
+  std::map<std::string, volume_id> kept_;
+  std::string base_snapshot_; // of a refresh by btrfs streams or RBD diffs
   bool by_streams_ = false;
   std::string fallback_;          // why not, although the source's pool has streams
   std::optional<volume_id> base_; // what the next volume is a later state of

@@ -154,6 +154,8 @@ std::string encode(const transfer_header& header) {
   if (!header.source.empty()) out.set_source(header.source);
   if (header.resumes) out.set_resumes(true);
   if (header.compresses) out.set_compresses(*header.compresses);
+  for (auto& id : header.stream_ids) out.add_stream_ids(id);
+  if (!header.base_snapshot.empty()) out.set_base_snapshot(header.base_snapshot);
   for (auto& device : header.volumes) out.add_volumes(device);
   out.set_index_version(header.index_version);
   return out.SerializeAsString();
@@ -198,6 +200,8 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   out.source = in.source();
   out.resumes = in.resumes();
   if (in.has_compresses()) out.compresses = in.compresses();
+  out.stream_ids.assign(in.stream_ids().begin(), in.stream_ids().end());
+  out.base_snapshot = in.base_snapshot();
   out.volumes.assign(in.volumes().begin(), in.volumes().end());
   out.idmap = read_idmap(in);
   out.index_version = in.index_version();

@@ -35,7 +35,8 @@ struct transfer_header {
   bool rounds = false, mirrors = false; // see migration.proto, as for the members below
   std::vector<std::string> volumes = {};
   bool awaits_stop = false, shares_disk = false;
-  std::string fallback = {}, source = {};
+  std::string fallback = {}, source = {}, base_snapshot = {};
+  std::vector<std::string> stream_ids = {};
   bool resumes = false;
   std::optional<bool> compresses = {}; // nullopt: the server cannot
 };

@@ -1,5 +1,6 @@
 #include "backends/storage/btrfs/btrfs_streams.hpp"
 
+#include "backends/storage/btrfs/btrfs_subvolumes.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/transfer/received_volume.hpp"
@@ -10,12 +11,22 @@
 #include <cerrno>
 #include <fcntl.h>
 #include <filesystem>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 namespace troupe {
 namespace {
 
 constexpr int stream_at = 3, tree_at = 5, base_at = 6; // the helper's descriptors
+
+// "OWN_UUID SENDERS_UUID". A btrfs snapshot inherits the attribute, but has another UUID.
+constexpr const char* origin_attribute = "trusted.troupe.origin";
+
+// Without the attribute, a refresh uses rsync.
+void note_origin(const std::string& subvolume, const std::string& origin) {
+  auto text = subvolume_uuid(subvolume) + ' ' + origin;
+  static_cast<void>(lsetxattr(subvolume.c_str(), origin_attribute, text.data(), text.size(), 0));
+}
 
 outcome<helper_call::order> order_of(stream_input stream, const std::string& directory, uint64_t bytes_max) {
   auto tree = open_path(directory, O_PATH | O_DIRECTORY | O_NOFOLLOW);
@@ -39,6 +50,7 @@ public:
   outcome<std::optional<std::string>> receive(stream_input stream, stream_part, const volume_id& into,
                                               const std::string& idmap, const progress_sink& progress,
                                               const cancel_token* stop) override {
+    if (what_.base && !last_) TRY(continue_from(*what_.base, driver_.streams()->origin_of(*what_.base)));
     std::optional<std::string> description;
     outcome<std::string> id; // empty until a stream is read
     auto fill = [&](new_volume& volume) -> outcome<void> {
@@ -47,6 +59,8 @@ public:
       if (layout_of(what_.kind).has_disk && !has_root_disk(volume.directory()))
         return fail(fault::invalid, "The received volume has no disk");
       description = TRY(settle_received(volume.directory(), what_.kind, idmap));
+      bool is_exact_copy = id && *id == get(what_.origins, into.name) && !description; // else that file was removed
+      if (is_exact_copy) note_origin(volume.directory(), *id);
       return {};
     };
     auto filled = driver_.fill_volume(into, fill, {.base = what_.base});
@@ -54,9 +68,7 @@ public:
     TRY(filled);
     if (id->empty())
       return fail(fault::already_exists, "The volume " + into.kind + '/' + into.name + " already exists");
-    auto base = TRY(driver_.use(into));
-    last_ = received{std::move(base), std::move(*id)};
-    what_.base = into;
+    TRY(continue_from(into, std::move(*id)));
     return description;
   }
 
@@ -65,6 +77,13 @@ private:
     root_mount volume;
     std::string id; // as the stream told it
   };
+
+  outcome<void> continue_from(volume_id base, std::string id) {
+    auto volume = TRY(driver_.use(base));
+    last_ = received{std::move(volume), std::move(id)};
+    what_.base = std::move(base);
+    return {};
+  }
 
   // Returns the id of what has come.
   outcome<std::string> read_stream(stream_input stream, const std::string& directory, const progress_sink& progress,
@@ -88,6 +107,16 @@ private:
 };
 
 } // namespace
+
+std::string btrfs_streams::origin_of(const volume_id& snapshot) {
+  auto volume = driver_.use(snapshot);
+  if (!volume || !is_fixed(*volume)) return {};
+  char bytes[128];
+  auto size = lgetxattr(volume->path.c_str(), origin_attribute, bytes, sizeof bytes);
+  std::string_view text{bytes, static_cast<size_t>(std::max<ssize_t>(size, 0))};
+  auto own = subvolume_uuid(volume->path) + ' ';
+  return std::string{text.starts_with(own) ? text.substr(own.size()) : ""};
+}
 
 std::unique_ptr<stream_series> btrfs_streams::receive(series_request what) {
   return std::make_unique<btrfs_series>(driver_, std::move(what));

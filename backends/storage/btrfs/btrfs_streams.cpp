@@ -62,6 +62,11 @@ outcome<std::unique_ptr<outgoing_stream>> btrfs_streams::send(const stream_reque
   return std::make_unique<btrfs_send>(*pid, std::move(complaints));
 }
 
+bool btrfs_streams::is_fixed(const root_mount& volume) {
+  auto opened = open_directory(volume.path);
+  return opened && is_subvolume(opened->get()) && is_read_only(opened->get());
+}
+
 outcome<std::string> btrfs_streams::id_of(const root_mount& volume) {
   auto uuid = subvolume_uuid(volume.path);
   if (uuid.empty()) return fail(fault::backend_failed, volume.path + " is not a btrfs subvolume");
