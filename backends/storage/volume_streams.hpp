@@ -54,8 +54,9 @@ struct series_request {
   /// Asked when a stream breaks off. True: its volume gets its name as it is, if the driver can do that and the files
   /// pass the checks of a received volume. The stream fails nevertheless.
   std::function<bool(const error& why)> keeps_unfinished = {};
-  config_map origins =
-      {}; // the sender's `id_of` for the snapshots that will arrive, by the names of their volumes here
+  std::string base_snapshot = {}; // the sender's name for `base`
+  /// The sender's `id_of` for the snapshots that will arrive, by the names of their volumes here.
+  config_map origins = {};
 };
 
 /// What drivers can do whose volumes travel in their backend's own form (`storage_traits::streams`). All calls block.

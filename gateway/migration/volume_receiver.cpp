@@ -225,7 +225,7 @@ outcome<void> volume_receiver::receive_streams(const std::vector<incoming_volume
   if (offer_.streams == "btrfs") TRY(receive_list(from_.data(), volumes.size()));
   auto& streams = *at_.driver.streams();
   auto keeps = [this](const error& failure) { return is_salvaged_ = is_worth_keeping(failure); };
-  series_request request{kind_, stream_bytes_max, volume_request_of(step_).options, base_, keeps};
+  series_request request{kind_, stream_bytes_max, volume_request_of(step_).options, base_, keeps, base_snapshot_};
   for (auto& each : volumes)
     if (stream_ids_.contains(each.snapshot)) request.origins[each.id.name] = stream_ids_[each.snapshot];
   auto series = streams.receive(std::move(request));

@@ -26,9 +26,16 @@ public:
       : managed_series{std::move(pool), std::move(what)}, store_{store} {}
 
 private:
+  outcome<void> create_head(const std::string& handle) {
+    if (!base_) return store_.create_part({.handle = handle, .is_block = true});
+    auto base = pool_->index.entry_of(base_);
+    auto& source = handle.ends_with(disk_suffix) ? base.disk : base.files;
+    return store_.clone_part({.handle = handle, .source = source, .is_block = true});
+  }
+
   outcome<block_facts> receive_part(stream_input stream, const part_target& target, const cancel_token* stop) override {
-    auto [last_name, is_first] = last_names_.try_emplace(target.head);
-    if (is_first) TRY(store_.create_part({.handle = target.head, .is_block = true}));
+    auto [last_name, is_first] = last_names_.try_emplace(target.head, base_ ? "snapshot_" + what_.base_snapshot : "");
+    if (is_first) TRY(create_head(target.head));
     auto request = TRY(store_.address_of(target.head));
     request.update({{"from", last_name->second}, {"bytes_max", what_.bytes_max}});
     auto worker = TRY(store_.calls().start("import_diff", std::move(request), stream.file.get()));
@@ -59,6 +66,11 @@ public:
 
   outcome<std::string> id_of(const root_mount& volume) override {
     return volume.disk_part.empty() ? volume.files_part : volume.disk_part;
+  }
+
+  std::string origin_of(const volume_id& snapshot) override {
+    auto volume = pool_->index.find(snapshot).value_or(nullptr);
+    return volume ? pool_->index.entry_of(volume).origin : "";
   }
 
   outcome<std::unique_ptr<outgoing_stream>> send(const stream_request& what, int into) override {

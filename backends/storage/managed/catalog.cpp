@@ -23,6 +23,7 @@ constexpr std::pair<const char*, std::string volume_entry::*> entry_texts[] = {
     {"files", &volume_entry::files},
     {"disk", &volume_entry::disk},
     {"file_system", &volume_entry::file_system},
+    {"origin", &volume_entry::origin},
 };
 constexpr std::pair<const char*, bool volume_entry::*> entry_flags[] = {
     {"iso", &volume_entry::is_iso},

@@ -14,6 +14,7 @@ struct volume_entry {
   std::string files = {}, disk = {};    // handles of its parts
   std::vector<std::string> others = {}; // more parts that are deleted with it
   std::string file_system = {};         // on `files`; empty: that part is a file system itself
+  std::string origin = {};              // of a snapshot: see volume_streams::origin_of
   config_map options = {};
   uint64_t size = 0;                     // the limit or size that `files` was last given
   std::optional<std::string> idmap = {}; // see root_mount

@@ -105,6 +105,7 @@ outcome<std::optional<std::string>> managed_series::publish_snapshot(const held_
     entry.idmap = idmap_json(TRY(parse_idmap_json(idmap)));
   }
   entry.key = make_uuid_v4();
+  entry.origin = get(what_.origins, into.name);
   TRY(pool_->index.add(into, std::move(entry)));
   return std::nullopt;
 }

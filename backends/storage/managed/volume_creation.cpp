@@ -249,6 +249,7 @@ volume_entry entry_like(const volume_entry& like) {
   if (!out.files.empty()) out.files = out.key;
   if (!out.disk.empty()) out.disk = out.key + std::string{disk_suffix};
   out.others.clear();
+  out.origin.clear();
   out.is_frozen = out.is_pending = out.has_foreign_name = false;
   out.needs_uuid = out.file_system == "btrfs";
   return out;
