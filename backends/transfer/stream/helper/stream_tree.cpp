@@ -326,7 +326,6 @@ outcome<void> stream_tree::settle(const send_command& command) {
 outcome<void> stream_tree::finish() {
   if (!begun_) return fail(fault::invalid, "The stream is empty");
   forget_places();
-  if (fchown(root_.get(), 0, 0) != 0 || fchmod(root_.get(), 0700) != 0) return failed("set the mode of", "/");
   return done(syncfs(root_.get()) == 0, "write to disk", "/");
 }
 

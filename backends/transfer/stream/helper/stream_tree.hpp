@@ -19,7 +19,8 @@ public:
       : root_{std::move(root)}, base_{std::move(on)}, limits_{limits} {}
 
   outcome<void> apply(const send_command& command);
-  /// Everything came: the directory itself becomes the daemon's, and all is put on disk.
+  /// Writes everything to the disk. The directory keeps the stream's owner and mode, which a custom volume needs;
+  /// publishing closes that of an instance (`sync_volume`).
   outcome<void> finish();
   const subvolume_id& id() const noexcept { return id_; } // what the stream is of
 
