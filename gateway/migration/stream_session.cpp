@@ -54,14 +54,15 @@ outcome<void> receive_part_into(stream_series& series, stream_part part, const v
   auto [ours, theirs] = TRY(make_socket_pair());
   static_cast<void>(setsockopt(ours.get(), SOL_SOCKET, SO_SNDBUFFORCE, &buffer_bytes, sizeof buffer_bytes));
   streaming_heap heap;
-  bool ended = false;
+  bool ended = false, is_closed = false;
   helper_call::feed feed{std::move(ours), over.changed_fd()};
   feed.patience = silence_max;
   feed.next = [&]() -> outcome<std::optional<std::string>> {
     over.clear();
     for (message_channel::message next;;) {
       auto now = over.take(next);
-      if (now == message_channel::state::closed) return gone();
+      is_closed = now == message_channel::state::closed;
+      if (is_closed) return std::string{}; // so that the reader still applies what is in its socket
       if (now == message_channel::state::nothing) return std::nullopt;
       ended = next.ends_part();
       if (ended) return std::string{};
@@ -71,6 +72,7 @@ outcome<void> receive_part_into(stream_series& series, stream_part part, const v
     }
   };
   auto came = series.receive({std::move(theirs), std::move(feed)}, part, into, idmap, nullptr, nullptr);
+  if (is_closed) return gone();
   if (!came) return tl::unexpected{came.error()};
   return ended ? outcome<void>{} : fail(fault::invalid, "The other server's stream has no end marker");
 }

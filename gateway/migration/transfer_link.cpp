@@ -126,7 +126,7 @@ bool transfer_link::is_cut(const error& failure) {
   std::lock_guard guard{lock_};
   if (why_ && !is_interrupted_) return false;
   if (failure.code == fault::timed_out) return true;
-  return failure.code == fault::backend_failed && (data_->has_broken() || control_->has_broken());
+  return failure.code != fault::internal && (data_->has_broken() || control_->has_broken());
 }
 
 void transfer_link::close() { end({fault::cancelled, "The migration has ended"}); }
