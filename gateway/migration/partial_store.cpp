@@ -105,6 +105,7 @@ void partial_store::destroy(const kept_volume& volume) {
     volumes_.push_back(volume);
     return;
   }
+  log().info("Pool {}: {} of a cut transfer has expired or given way", volume.pool, volume.id.name);
   static_cast<void>(driver->empty_trash()); // the pool reports volumes that are not freed
 }
 

@@ -21,6 +21,8 @@ public:
   ~resumable_transfer() { store_.give_back(name_.transfer, kept_); }
 
   bool has_data() const { return !kept_.empty(); }
+  /// False: the pool is so full that kept data would be deleted at once.
+  bool has_room() const { return !at_.driver.space().map(is_too_full_for_partials).value_or(false); }
   /// What was kept of that state. For a new snapshot, that is what was kept of the present state.
   std::optional<volume_id> base_for(const std::string& snapshot) const;
   /// The operation has published all or a part of that state as `volume`, which takes the place of its base.

@@ -218,7 +218,7 @@ void volume_receiver::note_bytes(const incoming_volume& volume, uint64_t bytes) 
 }
 
 bool volume_receiver::is_worth_keeping(const error& failure) const {
-  return resumable_ && (resumes_ || bytes_ >= kept_bytes_min) && from_.is_cut(failure);
+  return resumable_ && (resumes_ || bytes_ >= kept_bytes_min) && from_.is_cut(failure) && resumable_->has_room();
 }
 
 outcome<void> volume_receiver::receive_streams(const std::vector<incoming_volume>& volumes) {
