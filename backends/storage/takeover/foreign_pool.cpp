@@ -5,6 +5,7 @@
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/managed/managed_driver.hpp"
 #include "backends/storage/overlay_volumes.hpp"
+#include "backends/storage/partial_volume.hpp"
 #include "backends/storage/pool_disks.hpp"
 #include "backends/storage/takeover/directory_pools.hpp"
 #include "messages/try.hpp"
@@ -79,6 +80,12 @@ outcome<void> drop_own_images(storage_driver& driver, const foreign_pool& pool) 
   return {};
 }
 
+outcome<void> drop_partial_volumes(storage_driver& driver) {
+  for (auto all = TRY(driver.list()); auto& id : all)
+    if (is_partial_volume(id)) TRY(driver.destroy_volume(id));
+  return {};
+}
+
 } // namespace
 
 outcome<void> locate_foreign_pool(const pool_place& place, const std::string& state_directory, foreign_pool& pool) {
@@ -103,6 +110,7 @@ outcome<void> prepare_return(storage_driver& driver, const foreign_pool& pool) {
     for (auto& volume : pool.volumes)
       if (auto root = driver.use(volume.id); root && !root->lower.empty()) TRY(overlays->flatten(volume.id));
   TRY(drop_own_images(driver, pool));
+  TRY(drop_partial_volumes(driver));
   if (auto* managed = dynamic_cast<managed_driver*>(&driver)) return managed->restore_names(pool);
   return driver.checkpoint().and_then([&] { return driver.empty_trash(); });
 }
