@@ -159,6 +159,8 @@ suite(saga_kill_2 extended SECONDS 230 COVERS ${sagas} SCRIPT saga_kill ENVIRONM
 suite(ui extended SECONDS 500 COVERS ${ui})
 suite(ui_access extended SECONDS 150 COVERS ${ui} actors/access/)
 suite(ui_machine extended SECONDS 130 COVERS ${ui} gateway/streams/)
+suite(transfer_resume extended SECONDS 150 COVERS ${migration})
+suite(transfer_savings extended SECONDS 50 COVERS ${migration} backends/storage/btrfs/)
 suite(volume_migration extended SECONDS 170 COVERS ${migration} actors/storage/)
 
 # Without SECONDS, a suite never fits CI's budget. CI names it if it covers a change.

@@ -10,6 +10,7 @@ import unittest
 from ceph_e2e import HAS_KERNEL_RBD, PROGRAM, Ceph
 from driver_cases import INSTANCES, MIB, Api, disk_content
 from identities import free_port
+from metered_transfer import MeteredTransfers
 from real_lxd import Lxd
 from troupe_e2e import BIN, Daemon, DaemonTest, eventually
 
@@ -90,13 +91,44 @@ class Exchange(Api):
         self.snapshot(name, "one")
 
 
-class WithTroupe(Exchange, DaemonTest):
+class WithTroupe(Exchange, MeteredTransfers, DaemonTest):
     @classmethod
     def furnish(cls):
         cls.peer = Daemon("ceph", pool_config(cls.peers_pool))
         cls.peer.program = BIN / PROGRAM
         cls.peer.start().set_up()
         cls.connect()
+        cls.near, cls.far = cls.daemon, cls.peer
+
+    def test_a_refresh_builds_on_a_snapshot_that_came_as_a_diff(self):
+        name = self.create()
+        url = f"{INSTANCES}/{name}"
+        self.write(name, random.randbytes(8 * MIB), "/root/large")
+        self.snapshot(name, "one")
+        self.pull(url)
+        self.peer.lxc("file", "push", "-", f"{name}/root/own", stdin="of the target")
+        self.write(name, "two")
+        self.snapshot(name, "two")
+        for text in ("now", "later"):
+            self.write(name, text)
+            result = self.pull(url, refresh=True)
+            self.assertEqual(result.shown["migration_transport"], "rbd")
+            self.assertLess(result.bytes, 4 * MIB)
+            self.assert_arrived(url)
+        for called in ("one", "two"):
+            self.peer.lxc("delete", f"{name}/{called}")
+        for text in ("without a snapshot", "with snapshots that came by rsync"):
+            self.write(name, text)
+            self.assertIn("no snapshot in common", self.pull(url, refresh=True).shown["migration_fallback"])
+            self.assert_arrived(url)
+
+    def test_a_vm_is_refreshed_by_diffs(self):
+        name = self.vm_with(disk_content(2), one=disk_content(1))
+        url = f"{INSTANCES}/{name}"
+        self.pull(url)
+        self.restore(name, "one")
+        self.assertEqual(self.pull(url, refresh=True).shown["migration_transport"], "rbd")
+        self.assert_arrived(url)
 
     def test_a_running_container_with_another_file_system(self):
         name = self.history("one", "now", root={"initial.block.filesystem": "btrfs"}, start=True)

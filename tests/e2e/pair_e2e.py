@@ -16,12 +16,16 @@ class Pair(unittest.TestCase):
     pool_config = None
 
     @classmethod
+    def make_daemon(cls, driver):
+        return Daemon(driver, cls.pool_config)
+
+    @classmethod
     def setUpClass(cls):
         require_root()
         cls.daemons = []
         try:
             for driver in cls.drivers:
-                daemon = Daemon(driver, cls.pool_config)
+                daemon = cls.make_daemon(driver)
                 cls.daemons.append(daemon)
                 daemon.start().set_up()
                 daemon.port = free_port()
