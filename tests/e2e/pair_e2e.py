@@ -94,9 +94,10 @@ class Pair(unittest.TestCase):
         return (daemon or self.far).request("GET", f"/1.0/instances/{name}")[0] == 200
 
     def volumes(self, daemon):
+        """Without the partial volumes of cut transfers."""
         pool = daemon.dir / "storage-pools" / "default"
         return sorted(str(each.relative_to(pool)) for kind in ("containers", "snapshots", ".incomplete") if (pool / kind).is_dir()
-                      for each in (pool / kind).iterdir())
+                      for each in (pool / kind).iterdir() if "partial." not in each.name)
 
     def assert_nothing_came(self, name, before):
         """Also waits for the target's rollback, which keeps the name reserved."""
