@@ -104,7 +104,8 @@ class ForeignSource:
         self.listener.close()
         for each in self.open:
             with contextlib.suppress(OSError):
-                each.close()
+                each.shutdown(socket.SHUT_RDWR)  # or a thread inside OpenSSL would later read the next socket with that number
+            each.close()
 
     def accept(self):
         with contextlib.suppress(OSError):
