@@ -7,6 +7,8 @@
 #include "actors/records/project_shares.hpp"
 #include "runtime/invariant.hpp"
 
+#include <caf/event_based_actor.hpp>
+
 namespace troupe {
 namespace {
 
