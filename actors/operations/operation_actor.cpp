@@ -252,6 +252,8 @@ void undo(operation_ptr op, size_t steps, error why, state how) {
 // or somebody else is undoing already, and this fails.
 void begin_undo(operation_ptr op, size_t steps, error why, state how) {
   why = shown_error(op->head->who, std::move(why));
+  if (how == state::CANCELLED && op->head->is_revoked && op->head->is_revoked())
+    why.message += ": not authorized, as the client is no longer trusted or has lost a permission";
   op->now = phase::undoing;
   op->record = with_cancel(op->record, effect::NO);
   if (steps == 0) return end(op, how, {}, std::move(why));
