@@ -32,6 +32,7 @@ PROVED |= {("nic-ovn", option) for option in (  # ovn_test.py, ovn_acl_test.py
     "acceleration", "host_name", "hwaddr", "name", "nested", "network", "nictype", "security.acls", "vlan",
     *(f"ipv{v}.{what}" for v in "46" for what in ("address", "routes", "routes.external")),
     *(f"security.acls.default.{way}.{what}" for way in ("ingress", "egress") for what in ("action", "logged")))}
+PROVED |= {("nic-ovn", f"limits.{which}") for which in ("ingress", "egress", "max")}  # ovn_provider_test.py
 PROVED |= {("nic-sriov", option) for option in ("hwaddr", "mtu", "name", "network", "nictype", "parent", "security.mac_filtering", "vlan")}  # host/passthrough_cases.py
 PROVED |= {("pci", "address"), ("gpu", "mdev")}  # the same, and pci_bus_test.cpp
 PROVED |= {(f"nic-{kind}", "io.bus") for kind in ("bridged", "macvlan", "ovn", "p2p", "routed")}  # vm_hardware_test.py
