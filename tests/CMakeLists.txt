@@ -34,6 +34,7 @@ target_link_libraries(test_messages PRIVATE CapnProto::capnp-rpc) # calls server
 target_link_libraries(test_net PRIVATE PkgConfig::nftables) # asks the kernel what the product has told it
 # Archives are read and written by the programs, and the tests pack some.
 add_dependencies(test_backends helpers troupe-sinks troupe-web)
+target_sources(test_backends PRIVATE ${CMAKE_SOURCE_DIR}/backends/image/helper/deflate_blocks.cpp)
 # Before all: the tests use more of it than the one format in troupe_backends, whose static library lacks the rest.
 target_link_options(test_backends PRIVATE -Wl,--no-as-needed ${archive_LINK_LIBRARIES} -Wl,--as-needed)
 

@@ -1,5 +1,6 @@
 #include "backends/backup/partitions.hpp"
 #include "backends/image/bounded_yaml.hpp"
+#include "backends/image/helper/deflate_blocks.hpp"
 #include "backends/image/multipart.hpp"
 #include "backends/image/qcow2_header.hpp"
 #include "backends/image/remote/image_catalog.hpp"
@@ -78,15 +79,22 @@ bool disk_tables(std::string_view input) {
   return check_image_is_whole(file, "It") && check_image_tables(file, "It") && check_disk_layout(file, "It");
 }
 
+bool deflate_blocks(std::string_view input) {
+  auto last = unpack::find_final_block(input);
+  require(!last || (last->begin < last->end && last->end <= input.size() * 8), "the block lies within the stream");
+  return last.has_value();
+}
+
 bool yaml(std::string_view input) {
   auto document = json_of_yaml(input, "The input");
   if (document) yaml_of_json(*document);
   return document.has_value();
 }
 
-const registration image_targets[] = {{"simplestreams", simplestreams}, {"template", image_template},
-                                      {"image_form", image_form},       {"qcow2", qcow2},
-                                      {"disk_tables", disk_tables},     {"yaml", yaml}};
+const registration image_targets[] = {{"simplestreams", simplestreams},  {"template", image_template},
+                                      {"image_form", image_form},        {"qcow2", qcow2},
+                                      {"disk_tables", disk_tables},      {"yaml", yaml},
+                                      {"deflate_blocks", deflate_blocks}};
 
 } // namespace
 } // namespace troupe::fuzz

@@ -2,6 +2,7 @@
 import base64
 import json
 import struct
+import zlib
 
 DEEP = 100_000
 
@@ -105,6 +106,8 @@ SEEDS: dict[str, dict[str, bytes]] = {
     },
     "image_form": {"valid": b"".join(b'--b\r\nContent-Disposition: form-data; name=%s; filename="a\\"b"\r\n\r\n\r\n--a\r\n' % name
                                      for name in (b"metadata", b"rootfs")) + b"--b--\r\n"},
+    "deflate_blocks": {f"valid-{name}": zlib.compress(plain, level, wbits=-15) for name, plain, level in (
+        ("stored", b"abc", 0), ("fixed", b"abcabcabc", 6), ("dynamic", b"".join(b"%d," % (n * n) for n in range(200)), 6))},
     "qcow2": {"valid-2": qcow2_header(2), "valid-3": qcow2_header(3)},
     "disk_tables": {f"valid-{name}": start.ljust(2048, b"\0") for name, start in (
         ("qcow2", b"QFI\xfb\0\0\0\3"), ("vdi", bytes(64) + b"\x7f\x10\xda\xbe"), ("mbr", bytes(510) + b"\x55\xaa"),

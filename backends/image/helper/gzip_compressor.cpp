@@ -1,6 +1,7 @@
 #include "backends/image/helper/gzip_compressor.hpp"
 
 #include "backends/image/helper/codec_threads.hpp"
+#include "backends/image/helper/deflate_blocks.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -10,38 +11,12 @@
 namespace troupe::unpack {
 namespace {
 
-// Within 1 % of the size of gzip's own default.
-constexpr int default_deflate_level = 5;
+// About 2 % larger than gzip's own default.
+constexpr int default_deflate_level = 4;
 
-/// Positions in a deflate stream, in bits.
-struct final_block {
-  size_t begin = 0, end = 0;
-};
-
-// libdeflate cannot leave a stream open, so zlib finds the block that it has marked as the last. That also proves that
-// the stream decompresses to `plain`.
-outcome<final_block> find_final_block(std::string& deflated, std::string_view plain) {
-  constexpr int unused_bits = 7, is_final = 64, ends_block = 128; // of data_type
-  z_stream stream{};
-  if (inflateInit2(&stream, -MAX_WBITS) != Z_OK) throw std::bad_alloc{};
-  std::unique_ptr<z_stream, decltype(&inflateEnd)> cleanup{&stream, inflateEnd};
-  std::string inflated(plain.size() + 1, '\0');
-  stream.next_in = reinterpret_cast<Bytef*>(deflated.data());
-  stream.avail_in = static_cast<uInt>(deflated.size());
-  stream.next_out = reinterpret_cast<Bytef*>(inflated.data());
-  stream.avail_out = static_cast<uInt>(inflated.size());
-  final_block found;
-  while (inflate(&stream, Z_BLOCK) == Z_OK && (stream.data_type & ends_block) != 0) {
-    found = {found.end, stream.total_in * 8 - static_cast<size_t>(stream.data_type & unused_bits)};
-    if ((stream.data_type & is_final) == 0) continue;
-    if (std::string_view{inflated.data(), stream.total_out} == plain) return found;
-    break;
-  }
-  return fail(fault::internal, "A compressed block differs from its source");
-}
-
-// Clears the mark, and reaches a byte boundary with an empty stored block: three zero bits, padding, and its length.
-void leave_open(std::string& deflated, final_block last) {
+// libdeflate cannot leave a stream open. This clears the mark of its last block, and reaches a byte boundary with an
+// empty stored block: three zero bits, padding, and its length.
+void leave_open(std::string& deflated, deflate_block last) {
   auto keep_bits = [&](size_t position, unsigned mask) {
     deflated[position / 8] = static_cast<char>(static_cast<unsigned char>(deflated[position / 8]) & mask);
   };
@@ -51,22 +26,23 @@ void leave_open(std::string& deflated, final_block last) {
   deflated.append("\0\0\xff\xff", 4);
 }
 
-struct deflated_block {
+struct deflated_piece {
   std::string bytes;
   uint32_t plain_crc = 0;
   size_t plain_size = 0;
 };
 
-outcome<deflated_block> deflate_block(const std::string& plain, int level) {
+outcome<deflated_piece> deflate_piece(const std::string& plain, int level) {
   // A process has one level.
   thread_local const std::unique_ptr<libdeflate_compressor, decltype(&libdeflate_free_compressor)> deflater{
       libdeflate_alloc_compressor(level), libdeflate_free_compressor};
   if (!deflater) throw std::bad_alloc{};
   std::string bytes(libdeflate_deflate_compress_bound(deflater.get(), plain.size()), '\0');
   bytes.resize(libdeflate_deflate_compress(deflater.get(), plain.data(), plain.size(), bytes.data(), bytes.size()));
-  auto last = TRY(find_final_block(bytes, plain));
-  leave_open(bytes, last);
-  return deflated_block{std::move(bytes), libdeflate_crc32(0, plain.data(), plain.size()), plain.size()};
+  auto last = find_final_block(bytes);
+  if (!last) return fail(fault::internal, "The compressor has written a stream without an end");
+  leave_open(bytes, *last);
+  return deflated_piece{std::move(bytes), libdeflate_crc32(0, plain.data(), plain.size()), plain.size()};
 }
 
 class gzip_compressor final : public compressor {
@@ -76,7 +52,7 @@ public:
   outcome<void> write(std::string_view block) override {
     auto& threads = codecs().parallel;
     pending_.push_back(
-        threads.submit([plain = std::string{block}, level = level_] { return deflate_block(plain, level); }));
+        threads.submit([plain = std::string{block}, level = level_] { return deflate_piece(plain, level); }));
     return write_until(2 * threads.size());
   }
 
@@ -102,7 +78,7 @@ private:
   }
 
   const int fd_, level_;
-  std::deque<std::future<outcome<deflated_block>>> pending_;
+  std::deque<std::future<outcome<deflated_piece>>> pending_;
   uLong crc_ = 0;
   uint64_t size_ = 0;
 };
