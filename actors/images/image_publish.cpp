@@ -17,6 +17,7 @@
 #include "messages/may_read.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/sha256.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <algorithm>
@@ -97,8 +98,9 @@ outcome<std::string> metadata_of(const root_mount& volume, const publish_image& 
 }
 
 // Nobody knows beforehand how large it will be: the packing ends when it is larger than the project has room for.
-outcome<packed_archive> pack_within(uint64_t room, std::vector<archive_part> parts, const compression& how,
-                                    const unique_fd& file, const progress_sink& progress, cancel_token* stop) {
+outcome<uint64_t> pack_within(uint64_t room, std::vector<archive_part> parts, const compression& how,
+                              const unique_fd& file, sha256_sum& sum, const progress_sink& progress,
+                              cancel_token* stop) {
   bool full = false;
   auto watched = [&](uint64_t done, uint64_t total) {
     struct stat info {};
@@ -106,7 +108,7 @@ outcome<packed_archive> pack_within(uint64_t room, std::vector<archive_part> par
     if (full) return stop->cancel();
     progress(done, total);
   };
-  auto packed = pack_archive(std::move(parts), how, file, watched, stop);
+  auto packed = pack_archive(std::move(parts), how, file, watched, stop, &sum);
   if (full) return fail(fault::forbidden, "The image would exceed the project's disk limit (limits.disk)");
   return packed;
 }
@@ -138,10 +140,10 @@ outcome<image_facts> pack_image(services& with, const publish_image& request, co
   }
   parts[1].volume = std::move(*root);
   auto room = room_for_image(with.db.read(), request.head->project);
-  auto packed = pack_within(room, std::move(parts), *how, *file, progress, stop);
-  if (!packed) return tl::unexpected{packed.error()};
+  sha256_sum sum;
+  auto size = TRY(pack_within(room, std::move(parts), *how, *file, sum, progress, stop));
   into.metadata = std::move(*file);
-  return image_facts{packed->sha256, packed->size, false, from.machine, std::move(*metadata)};
+  return image_facts{sum.hex(), size, false, from.machine, std::move(*metadata)};
 }
 
 } // namespace

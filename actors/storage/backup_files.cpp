@@ -35,9 +35,9 @@ outcome<uint64_t> write_backup(const services& with, const saga_step& step, std:
   std::string file{get(step.args, "file")};
   unique_fd into{openat(directory.get(), file.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600)};
   if (!into) return fail_errno(errno, "Cannot create the backup file");
-  auto packed = TRY(pack_archive(std::move(parts), how, into, progress, &stop));
+  auto size = TRY(pack_archive(std::move(parts), how, into, progress, &stop));
   TRY(sync_folder(directory.get(), place.path));
-  return packed.size;
+  return size;
 }
 
 outcome<step_done> stream_backup(const step_act& act, const download_stream& to, std::vector<archive_part> parts,

@@ -8,6 +8,7 @@
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/tpm_state.hpp"
+#include "backends/storage/writeback.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/sha256.hpp"
@@ -196,23 +197,22 @@ outcome<unique_fd> pack_disk(const root_mount& volume, const std::string& spool,
   return packed;
 }
 
-outcome<packed_archive> pack_archive(std::vector<archive_part> parts, const compression& how, const unique_fd& into,
-                                     const progress_sink& progress, const cancel_token* stop) {
-  packed_archive out;
-  sha256_sum sum;
+outcome<uint64_t> pack_archive(std::vector<archive_part> parts, const compression& how, const unique_fd& into,
+                               const progress_sink& progress, const cancel_token* stop, sha256_sum* sum) {
+  uint64_t size = 0;
+  steady_writeback writeback;
   auto ends = TRY(make_pipe());
   auto what = TRY(packer(parts, how, std::move(ends.write)));
   what.output = std::move(ends.read);
   static_cast<void>(fcntl(what.output.get(), F_SETPIPE_SZ, pipe_bytes)); // a smaller one does as well
   what.take = [&](std::string_view bytes) {
-    sum.add(bytes);
-    out.size += bytes.size();
-    return write_all(into.get(), bytes, "the archive");
+    if (sum) sum->add(bytes);
+    size += bytes.size();
+    return write_all(into.get(), bytes, "the archive").map([&] { writeback.add(into.get(), bytes.size()); });
   };
   TRY(run(std::move(what), progress, stop));
   if (fsync(into.get()) != 0) return fail_errno(errno, "Cannot write the archive to disk");
-  out.sha256 = sum.hex();
-  return out;
+  return size;
 }
 
 outcome<void> stream_archive(std::vector<archive_part> parts, const compression& how, int socket,

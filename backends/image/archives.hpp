@@ -40,14 +40,12 @@ outcome<std::vector<archive_part>> backup_parts(backup_kind kind, const std::str
 outcome<unique_fd> pack_disk(const root_mount& volume, const std::string& spool, const progress_sink& progress,
                              const cancel_token* stop);
 
-struct packed_archive {
-  uint64_t size = 0;
-  std::string sha256;
-};
+class sha256_sum;
 
-/// Packs into the empty file `into` and puts it on disk; hashed on the way. Progress: bytes read, of an unknown total.
-outcome<packed_archive> pack_archive(std::vector<archive_part> parts, const compression& how, const unique_fd& into,
-                                     const progress_sink& progress, const cancel_token* stop);
+/// Packs into the empty file `into`, puts it on disk, and returns its size. `sum` gets the bytes on their way.
+/// Progress: bytes read, of an unknown total.
+outcome<uint64_t> pack_archive(std::vector<archive_part> parts, const compression& how, const unique_fd& into,
+                               const progress_sink& progress, const cancel_token* stop, sha256_sum* sum = nullptr);
 
 /// The same into a socket, which the packer writes to directly.
 outcome<void> stream_archive(std::vector<archive_part> parts, const compression& how, int socket,

@@ -1,7 +1,6 @@
 #include "backends/image/image_receiver.hpp"
 
 #include "backends/image/image_files.hpp"
-#include "backends/storage/writeback.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -9,7 +8,6 @@ namespace troupe {
 namespace {
 
 constexpr size_t received_block = 1 << 20, hashes_ahead = 4;
-constexpr uint64_t writeback_step = 4 << 20;
 
 } // namespace
 
@@ -35,9 +33,7 @@ outcome<void> image_receiver::write_part(bool is_rootfs, std::string_view bytes)
   hash(bytes);
   auto& file = is_rootfs ? files_.rootfs : files_.metadata;
   TRY(write_all(file.get(), bytes, "an image file"));
-  if ((unflushed_ += bytes.size()) < writeback_step) return {};
-  unflushed_ = 0;
-  start_writeback(file.get());
+  writeback_.add(file.get(), bytes.size());
   return {};
 }
 

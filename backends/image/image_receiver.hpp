@@ -3,6 +3,7 @@
 #include "backends/helper/worker_threads.hpp"
 #include "backends/image/image_store.hpp"
 #include "backends/image/multipart.hpp"
+#include "backends/storage/writeback.hpp"
 #include "runtime/base/sha256.hpp"
 
 namespace troupe {
@@ -30,7 +31,8 @@ private:
   std::optional<image_form_parser> form_;
   image_upload files_;
   outcome<void> state_;
-  uint64_t seen_ = 0, unflushed_ = 0; // bytes
+  uint64_t seen_ = 0; // bytes
+  steady_writeback writeback_;
   sha256_sum sum_;
   std::deque<std::future<void>> hashing_;
   worker_threads hasher_; // last, because its jobs use `sum_`

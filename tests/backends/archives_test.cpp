@@ -1,6 +1,7 @@
 #include "backends/image/archives.hpp"
 #include "backends/image/bounded_yaml.hpp"
 #include "backends/storage/pool_volumes.hpp"
+#include "runtime/base/sha256.hpp"
 #include "tests/backends/image_archives.hpp"
 
 #include <nlohmann/json.hpp>
@@ -96,14 +97,15 @@ TEST_CASE("what is packed comes out as it was, however it is compressed") {
   auto how = GENERATE(values<std::string>({"none", "gzip", "gzip-9", "bzip2", "lzma-1", "xz-1", "zstd", "zstd-19"}));
   INFO(how);
   auto file = file_of("");
-  auto packed = pack_archive(backup_of(s.from), *parse_compression(how), file, nullptr, nullptr);
+  sha256_sum sum;
+  auto packed = pack_archive(backup_of(s.from), *parse_compression(how), file, nullptr, nullptr, &sum);
   INFO((packed ? "" : packed.error().message));
   REQUIRE(packed.has_value());
-  CHECK(packed->size < 200'000); // holes stay holes
+  CHECK(*packed < 200'000); // holes stay holes
   struct stat facts {};
   REQUIRE(fstat(file.get(), &facts) == 0);
-  CHECK(packed->size == static_cast<uint64_t>(facts.st_size));
-  CHECK(packed->sha256.size() == 64);
+  CHECK(*packed == static_cast<uint64_t>(facts.st_size));
+  CHECK(sum.hex() == sha256_hex(slurp("/proc/self/fd/" + std::to_string(file.get()))));
   CHECK(*read_backup_index(file, nullptr) == "name: c1\n");
   auto text = s.take(file);
   INFO((text ? "" : text.error().message));
@@ -279,7 +281,7 @@ TEST_CASE("a virtual machine is packed with its disk, whose holes nobody reads")
   auto packed = pack_archive(std::move(parts), {"none"}, file, nullptr, nullptr);
   INFO((packed ? "" : packed.error().message));
   REQUIRE(packed.has_value());
-  CHECK(packed->size < 2 << 20);
+  CHECK(*packed < 2 << 20);
   auto second = s.dir / "second";
   std::filesystem::create_directories(second);
   auto text = s.take(file, {{"virtual-machine", s.into}, {"virtual-machine-snapshots/one.img", second}});
