@@ -32,7 +32,7 @@ public:
 
   outcome<void> fill(unique_fd from, const struct stat& facts, unique_fd to, const char* name) {
     if (++files_ <= files_without_threads) return copy_regular_file(from.get(), facts, to.get(), name, stop_);
-    if (threads_.size() == 0) TRY(threads_.start(data_thread_count(), data_thread_count()));
+    if (threads_.size() == 0) TRY(threads_.start(batches_max, batches_max));
     batch_.push_back({std::move(from), std::move(to), facts, name});
     if (batch_.size() < batch_files && facts.st_size < batch_file_size) return {};
     submit_batch();
@@ -46,6 +46,7 @@ public:
 
 private:
   // Waking a thread for each small file would cost more than it saves. The batches bound the open descriptors.
+  // Each has a thread, whatever the number of CPUs, because these mostly wait for the disk.
   static constexpr size_t files_without_threads = 8, batch_files = 8, batches_max = 8;
   static constexpr off_t batch_file_size = 256 << 10;
 
