@@ -1,5 +1,6 @@
 #include "backends/instance/qemu/machine_folder.hpp"
 
+#include "backends/helper/worker_threads.hpp"
 #include "backends/instance/agent/seed_drive.hpp"
 #include "backends/instance/qemu/helper/start_order.hpp"
 #include "backends/instance/qemu/launch.hpp"
@@ -26,6 +27,14 @@ outcome<void> write_vfio_list(const boot_plan& plan, const std::string& director
   return write_all(TRY(open_path(path, O_WRONLY | O_CREAT | O_TRUNC)).get(), lines, path);
 }
 
+outcome<void> write_other_media(const boot_plan& plan, hardware_layout hardware, const std::string& directory,
+                                const std::string& agent) {
+  auto agent_cd = directory + "/" + agent_seed_name;
+  if (hardware == hardware_layout::legacy) return make_link(seed_name, agent_cd);
+  TRY(write_agent_media(agent_cd, directory + "/" + agent_share, plan.seed, agent));
+  return make_link(agent_seed_name, directory + "/" + lxd_agent_seed_name);
+}
+
 } // namespace
 
 outcome<machine_ends> fill_folder(const boot_plan& plan, hardware_layout hardware, const std::string& directory,
@@ -46,14 +55,12 @@ outcome<machine_ends> fill_folder(const boot_plan& plan, hardware_layout hardwar
       return tl::unexpected{done.error()};
   if (!with.write_seed) return ends;
   ends.seed = directory + "/" + seed_name;
-  if (auto done = with.write_seed(ends.seed, plan.seed, agent); !done) return tl::unexpected{done.error()};
-  auto agent_cd = directory + "/" + agent_seed_name;
-  auto written = hardware == hardware_layout::legacy
-                     ? make_link(seed_name, agent_cd)
-                     : write_agent_media(agent_cd, directory + "/" + agent_share, plan.seed, agent).and_then([&] {
-                         return make_link(agent_seed_name, directory + "/" + lxd_agent_seed_name);
-                       });
-  if (!written) return tl::unexpected{written.error()};
+  worker_threads beside; // the media hold the agent four times, which is most of the daemon's work in a start
+  TRY(beside.start(1, 1));
+  auto seeded = beside.submit([&] { return with.write_seed(ends.seed, plan.seed, agent); });
+  auto written = write_other_media(plan, hardware, directory, agent);
+  TRY(seeded.get());
+  TRY(std::move(written));
   return ends;
 }
 
