@@ -10,6 +10,7 @@ struct kept_volume {
   volume_id id;
   partial_name name;
   std::optional<uint64_t> bytes = {}; // measured only where `needs_size`
+  bool is_stuck = false;              // it could not be destroyed, which is in the log
   bool operator==(const kept_volume& other) const { return pool == other.pool && id == other.id; }
 };
 

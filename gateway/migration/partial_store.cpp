@@ -100,9 +100,10 @@ void partial_store::destroy(const kept_volume& volume) {
   auto driver = driver_if_usable(with_, volume.pool);
   if (std::lock_guard guard{lock_}; !driver || std::erase(volumes_, volume) == 0) return; // a transfer has taken it
   if (auto gone = driver->destroy_volume(volume.id); !gone) {
-    log().debug("Pool {}: the partial volume {} stays: {}", volume.pool, volume.id.name, gone.error().message);
+    if (!volume.is_stuck)
+      log().warn("Pool {}: the partial volume {} stays: {}", volume.pool, volume.id.name, gone.error().message);
     std::lock_guard guard{lock_};
-    volumes_.push_back(volume);
+    volumes_.emplace_back(volume).is_stuck = true;
     return;
   }
   log().info("Pool {}: {} of a cut transfer has expired or given way", volume.pool, volume.id.name);

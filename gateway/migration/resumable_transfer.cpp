@@ -8,6 +8,7 @@
 #include "runtime/base/sha256.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
+#include "runtime/log.hpp"
 
 namespace troupe {
 namespace {
@@ -57,7 +58,8 @@ std::optional<volume_id> resumable_transfer::base_for(const std::string& snapsho
 
 // A volume that stays goes back to the store, and expires there.
 void resumable_transfer::destroy(const volume_id& volume) {
-  if (!at_.driver.destroy_volume(volume)) return;
+  if (auto gone = at_.driver.destroy_volume(volume); !gone)
+    return log().warn("Pool {}: the partial volume {} stays: {}", at_.pool, volume.name, gone.error().message);
   std::erase_if(kept_, [&](auto& each) { return each.id == volume; });
   static_cast<void>(at_.driver.empty_trash());
 }
@@ -74,7 +76,11 @@ void resumable_transfer::keep() {
   for (auto& [snapshot, volume] : std::exchange(arrived_, {})) {
     name.state = state_digest(snapshot);
     auto id = partial_volume_id(volume, name);
-    if (at_.driver.rename_volume(volume, id)) kept_.push_back({at_.pool, id, name});
+    if (auto renamed = at_.driver.rename_volume(volume, id))
+      kept_.push_back({at_.pool, id, name});
+    else
+      log().warn("Pool {}: what has arrived of {} cannot be kept, and a repeated transfer sends it again: {}", at_.pool,
+                 volume.name, renamed.error().message);
   }
 }
 
