@@ -1,7 +1,9 @@
 #include "actors/config/config_keys.hpp"
 #include "actors/config/id_exceptions.hpp"
+#include "actors/config/user_keys.hpp"
 #include "actors/config/volatile_keys.hpp"
 #include "actors/config/volume_content.hpp"
+#include "actors/projects/device_conflicts.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/projects/project_limits.hpp"
@@ -192,12 +194,13 @@ outcome<void> apply_profile(resource_change& change) {
   auto record = message<schema::ProfileSpec>::from_bytes(change.stored());
   bool removes = change.is(change_verb::REMOVE);
   if (change.updates()) {
-    plan.admit = [who = change.who(), project, name, record](const snapshot& now) {
-      return admit_profile(now, who, project, name, record);
+    auto before = change.before.as<schema::ProfileSpec>(), after = change.after.asReader().as<schema::ProfileSpec>();
+    auto had = to_map(before.getConfig()), config = to_map(after.getConfig());
+    bool is_free = differ_in_user_keys_only(had, config) && to_map(before.getDevices()) == to_map(after.getDevices());
+    plan.admit = [who = change.who(), project, name, record, is_free](const snapshot& now) -> outcome<batch> {
+      return is_free ? changed_rules(now, project) : admit_profile(now, who, project, name, record);
     };
-    bool reseeds = changes_seed(to_map(change.before.as<schema::ProfileSpec>().getConfig()),
-                                record.read([](auto after) { return to_map(after.getConfig()); }));
-    plan.after = steps_of_users(change.records, project, name, reseeds);
+    plan.after = steps_of_users(change.records, project, name, changes_seed(had, config));
     return {};
   }
   if (change.creates()) {

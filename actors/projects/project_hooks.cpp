@@ -1,5 +1,6 @@
 #include "actors/access/access_change.hpp"
 #include "actors/config/project_keys.hpp"
+#include "actors/config/user_keys.hpp"
 #include "actors/config/volume_content.hpp"
 #include "actors/projects/network_limit.hpp"
 #include "actors/projects/policy.hpp"
@@ -209,6 +210,7 @@ outcome<void> validate_project(resource_change& change) {
 
 void admit_update(resource_change& change, const config_map& before, const config_map& after) {
   change.plan.admit = [name = change.name(), before, after](const snapshot& now) -> outcome<batch> {
+    if (differ_in_user_keys_only(before, after)) return changed_rules(now, name);
     TRY(check_features(now, name, before, after));
     TRY(check_contents(now, {name, after}));
     TRY(check_profiles_stay_allowed(now, {name, before}, {name, after}));

@@ -56,9 +56,9 @@ def reading(url):
     return lambda: [("GET", url)]
 
 
-def changing(url):
-    serial = itertools.count()
-    return lambda: [("PATCH", url, {"config": {"user.serial": f"{time.time()}-{next(serial)}"}})]
+def changing(url, key="user.serial"):
+    serial = itertools.count(int(time.time()) % 100_000 + 100)
+    return lambda: [("PATCH", url, {"config": {key: str(next(serial))}})]
 
 
 def requests_on_one(daemon):
@@ -93,6 +93,8 @@ def requests_on_all(daemon):
         "list_with_filter": reading(f"/1.0/instances?recursion=1&filter=name%20eq%20{daemon.name('c0')}"),
         "list_volumes": reading(VOLUMES + "?recursion=1"),
         "change_default_profile": changing("/1.0/profiles/default"),
+        "change_limit_in_default_profile": changing("/1.0/profiles/default", "limits.processes"),
+        "change_default_project": changing("/1.0/projects/default"),
     }
 
 
