@@ -289,6 +289,17 @@ outcome<void> check_together(const snapshot& records, const expansion& wants, co
   return check_among_others(records, effective, wanted);
 }
 
+outcome<void> address_claims::add(const snapshot& records, const expansion& effective, const expansion& before) {
+  if (effective.devices == before.devices || stands_by(effective)) return {};
+  auto had = wishes_of(with_ports(records, before));
+  for (auto& one : wishes_of(with_ports(records, effective)))
+    if (std::ranges::count(had, one) == 0 && !claimed_.insert(one.network + ' ' + one.value).second)
+      return bad(fault::in_use, one.device,
+                 std::string{one.option} + " " + one.value + " would be given to several NICs on network " +
+                     one.network);
+  return {};
+}
+
 outcome<void> check_beside_running(const snapshot& records, std::string_view id, const expansion& effective) {
   auto wanted = wishes_of(with_ports(records, effective));
   std::erase_if(wanted, [&](auto& one) {

@@ -2,6 +2,8 @@
 
 #include "actors/records/records.hpp"
 
+#include <set>
+
 namespace troupe {
 
 /// Whether the devices of an instance can be there together, its profiles' included, and whether no other instance has
@@ -17,6 +19,16 @@ namespace troupe {
 /// networks are then refused only at the start, so that the data arrives and the settings can be corrected.
 outcome<void> check_together(const snapshot& records, const expansion& effective, const expansion* before,
                              bool carried_over = false);
+
+/// `check_together` compares with the stored instances. This compares those that one change of a profile reaches.
+class address_claims {
+public:
+  /// in_use: an earlier call has added one of the static addresses that `before` did not have.
+  outcome<void> add(const snapshot& records, const expansion& effective, const expansion& before);
+
+private:
+  std::set<std::string> claimed_;
+};
 
 /// For the start of instance `id` (PROJECT/NAME): in_use if a running instance on this host has one of its configured
 /// MAC addresses, or one of its static addresses on an unmanaged bridge. A managed network checks its own addresses.

@@ -101,7 +101,7 @@ outcome<project_use> judge_user(const resolved_instance& it, schema::InstanceSpe
 }
 
 outcome<void> check_users_in(const snapshot& records, const std::string& project, const std::string& name,
-                             expander& now, expander& as_if, const principal& who) {
+                             expander& now, expander& as_if, const principal& who, address_claims& addresses) {
   outcome<void> good;
   project_use before, sum;
   resolved_instance it{records, find_project(records, project)};
@@ -113,6 +113,7 @@ outcome<void> check_users_in(const snapshot& records, const std::string& project
       it.before = now(spec);
       auto use = judge_user(it, spec);
       if (!use) return void(good = tl::unexpected{use.error()});
+      good = addresses.add(records, it.effective, *it.before);
       before += countable_use(it.type, *it.before);
       sum += *use;
     });
@@ -131,8 +132,9 @@ outcome<batch> admit_profile(const snapshot& records, const principal& who, cons
                              const std::string& name, const message<schema::ProfileSpec>& after) {
   std::vector<write> changed{put(table::profiles, in_project(home, name), after)};
   expander now{records}, as_if{records, changed};
+  address_claims addresses;
   for (auto& project : projects_with_profiles_of(records, home))
-    if (auto good = check_users_in(records, project, name, now, as_if, who); !good)
+    if (auto good = check_users_in(records, project, name, now, as_if, who, addresses); !good)
       return who.knows(project) ? tl::unexpected{good.error()}
                                 : fail(good.error().code, "The change conflicts with an instance of another project");
   return changed_rules(records, home);

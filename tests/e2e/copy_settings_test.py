@@ -101,6 +101,17 @@ class Conflicts(CopyTest):
         self.assertIn("in use", self.daemon.outcome("PATCH", "/1.0/instances/older", {"devices": self.nic(78)})[1])
         self.assertIn("in use", self.daemon.outcome("POST", "/1.0/instances", {"name": "new", "source": {"type": "none"}, "devices": self.nic(77)})[1])
 
+    def test_a_profile_gives_its_address_to_one_instance_only(self):
+        url = "/1.0/profiles/fixed"
+        self.must("POST", "/1.0/profiles", {"name": "fixed"})
+        for name in ("one", "two"):
+            self.create(name, profiles=["default", "fixed"])
+        self.assertIn("several NICs", self.daemon.outcome("PATCH", url, {"devices": self.nic(77)})[1])
+        self.assertEqual(self.daemon.get(url)["devices"], {})
+        self.must("PATCH", "/1.0/instances/two", {"devices": self.nic(78)})
+        self.must("PATCH", url, {"devices": self.nic(77)})
+        self.assertEqual(self.daemon.get("/1.0/instances/one")["expanded_devices"]["eth0"], self.nic(77)["eth0"])
+
     def test_a_migration_brings_its_address(self):
         self.create("web", devices=self.nic(77))
         source = {"type": "migration", "mode": "push"}
