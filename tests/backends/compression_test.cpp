@@ -126,6 +126,17 @@ TEST_CASE("an archive with a changed byte or without its checksum is refused") {
   }
 }
 
+TEST_CASE("the archives that we write have a checksum") {
+  auto content = noise(1 << 20);
+  auto [how, command] = GENERATE(table<std::string, std::string>({{"gzip", "gzip"}, {"xz-1", "xz"}, {"zstd", "zstd"}}));
+  INFO(how);
+  auto archive = packed_file(content, how);
+  archive.at(archive.find(content.substr(500'000, 8))) ^= 1;
+  scratch directory;
+  spill(directory / "damaged", archive);
+  CHECK_FALSE(run({"sh", "-c", command + R"( -t <"$0" 2>/dev/null)", directory / "damaged"}));
+}
+
 TEST_CASE("the threads that compress have no capabilities, and a seccomp filter") {
   std::vector<archive_part> parts(1);
   parts[0].name = "file";

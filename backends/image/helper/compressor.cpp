@@ -9,6 +9,7 @@
 #include <archive.h>
 #include <archive_entry.h>
 #include <lzma.h>
+#include <zstd.h>
 
 namespace troupe::unpack {
 namespace {
@@ -46,7 +47,6 @@ constexpr filter_row filters[] = {
     {"bzip2", archive_write_add_filter_bzip2},
     {"lzma", archive_write_add_filter_lzma},
     {"xz", archive_write_add_filter_xz, xz_threads},
-    {"zstd", archive_write_add_filter_zstd, zstd_threads},
 };
 
 /// One of libarchive's filters. Only the serial thread uses it.
@@ -99,16 +99,57 @@ private:
   std::unique_ptr<archive, decltype(&abandon)> to_{archive_write_new(), abandon};
 };
 
-class filter_compressor final : public compressor {
+/// libarchive's filter for zstd writes no checksum. Only the serial thread uses it.
+class zstd_stream {
 public:
-  outcome<void> open(int fd, const filter_row& filter, int level) {
-    return run([fd, &filter, level](filter_stream& stream) { return stream.open(fd, filter, level); }, 0);
+  outcome<void> open(int fd, int level) {
+    if (!context_) return fail(fault::too_large, "Not enough memory to compress");
+    fd_ = fd;
+    const auto threads = static_cast<int>(zstd_threads(level, codecs().parallel.size()));
+    for (auto [key, value] :
+         {std::pair{ZSTD_c_compressionLevel, level}, {ZSTD_c_checksumFlag, 1}, {ZSTD_c_nbWorkers, threads}})
+      TRY(checked(ZSTD_CCtx_setParameter(context_.get(), key, value)));
+    return {};
+  }
+  outcome<void> write(const std::string& block) { return compress(block, ZSTD_e_continue); }
+  outcome<void> close() { return compress("", ZSTD_e_end); }
+
+private:
+  static outcome<size_t> checked(size_t result) {
+    if (!ZSTD_isError(result)) return result;
+    return fail(fault::backend_failed, std::string{"zstd: "} + ZSTD_getErrorName(result));
+  }
+
+  outcome<void> compress(std::string_view plain, ZSTD_EndDirective how) {
+    ZSTD_inBuffer in{plain.data(), plain.size(), 0};
+    for (;;) {
+      ZSTD_outBuffer out{packed_.data(), packed_.size(), 0};
+      const size_t unwritten = TRY(checked(ZSTD_compressStream2(context_.get(), &out, &in, how)));
+      TRY(write_all(fd_, {packed_.data(), out.pos}, "the archive"));
+      if (how == ZSTD_e_end ? unwritten == 0 : in.pos == in.size) return {};
+    }
+  }
+
+  int fd_ = -1;
+  std::string packed_ = std::string(compressor::block_size, '\0');
+  std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> context_{ZSTD_createCCtx(), ZSTD_freeCCtx};
+};
+
+/// Runs a `Stream` on the serial thread.
+template <class Stream>
+class serial_compressor final : public compressor {
+public:
+  template <class... Arguments>
+  static outcome<std::unique_ptr<compressor>> open(Arguments... arguments) {
+    auto out = std::make_unique<serial_compressor>();
+    TRY(out->run([=](Stream& stream) { return stream.open(arguments...); }, 0));
+    return out;
   }
   outcome<void> write(std::string_view block) override {
-    return run([bytes = std::string{block}](filter_stream& stream) { return stream.write(bytes); }, 4);
+    return run([bytes = std::string{block}](Stream& stream) { return stream.write(bytes); }, 4);
   }
   outcome<void> finish() override {
-    return run([](filter_stream& stream) { return stream.close(); }, 0);
+    return run([](Stream& stream) { return stream.close(); }, 0);
   }
 
 private:
@@ -124,7 +165,7 @@ private:
     return {};
   }
 
-  std::shared_ptr<filter_stream> stream_ = std::make_shared<filter_stream>();
+  std::shared_ptr<Stream> stream_ = std::make_shared<Stream>();
   std::deque<std::future<outcome<void>>> pending_;
 };
 
@@ -133,11 +174,10 @@ private:
 outcome<std::unique_ptr<compressor>> open_compressor(int fd, const std::string& format, int level) {
   if (format == "none") return std::make_unique<no_compressor>(fd);
   if (format == "gzip") return open_gzip_compressor(fd, level);
+  if (format == "zstd") return serial_compressor<zstd_stream>::open(fd, level);
   const auto* filter = std::ranges::find(filters, format, &filter_row::name);
   if (filter == std::end(filters)) return fail(fault::invalid, "Unknown compression: " + format);
-  auto out = std::make_unique<filter_compressor>();
-  TRY(out->open(fd, *filter, level));
-  return out;
+  return serial_compressor<filter_stream>::open(fd, *filter, level);
 }
 
 } // namespace troupe::unpack
