@@ -1,12 +1,14 @@
 """Migrations between btrfs pools, by streams of btrfs send."""
 
 import json
+import os
 import unittest
 
 import send_stream as btrfs
 from foreign_source import Header
 from migration_cases import Copies, Kills, Pulls
 from pair_e2e import Pair
+from transfer_pins_test import ACL
 from troupe_e2e import eventually, run
 
 
@@ -43,6 +45,21 @@ class BtrfsToBtrfs(Copies, Kills, Pulls, Pair):
         for daemon in self.daemons:
             left = lambda: [each.name for each in (daemon.dir / "storage-pools/default/.incomplete").iterdir()]
             eventually(lambda: not left(), f"the end of the copy that was sent: {left()}, {daemon.process.pid}")
+
+    def test_nothing_inherits_the_default_acl_of_a_volumes_root(self):
+        name, archive = self.name("acl"), self.near.home / "acl.tar"
+        self.near.lxc("storage", "volume", "create", "default", name)
+        here, there = (daemon.dir / f"storage-pools/default/custom/default_{name}" for daemon in self.daemons)
+        (here / "directory").mkdir(mode=0o750)
+        (here / "directory/file").write_text("private")
+        (here / "link").symlink_to("directory")
+        os.setxattr(here, "system.posix_acl_default", ACL)
+        (here / "shared").touch()
+        self.near.lxc("storage", "volume", "export", "default", name, archive, "--optimized-storage")
+        self.far.lxc("storage", "volume", "import", "default", archive)
+        access = lambda root: {path: ((root / path).stat().st_mode, {key: os.getxattr(root / path, key) for key in os.listxattr(root / path) if "acl" in key})
+                               for path in (".", "directory", "directory/file", "shared")}
+        self.assertEqual(access(there), access(here))
 
     def test_a_container_with_subvolumes_inside_goes_by_rsync(self):
         name = self.stopped("nested")

@@ -1,6 +1,7 @@
 #include "backends/transfer/stream/helper/stream_tree.hpp"
 
 #include "backends/image/helper/tree_sink.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -59,6 +60,41 @@ outcome<void> copy_bytes(int from, uint64_t at, int to, uint64_t into, uint64_t 
     into += static_cast<uint64_t>(put);
     size -= static_cast<uint64_t>(put);
   }
+  return {};
+}
+
+outcome<void> create_entry(int parent, const char* name, const send_command& command) {
+  auto node = [&](mode_t type, dev_t device = 0) {
+    return done(mknodat(parent, name, type | 0600, device) == 0, "make", command.path);
+  };
+  switch (command.verb) {
+    case send_verb::make_directory:
+      return done(mkdirat(parent, name, 0700) == 0, "create the directory", command.path);
+    case send_verb::make_fifo:
+      return node(S_IFIFO);
+    case send_verb::make_socket:
+      return node(S_IFSOCK);
+    case send_verb::make_node: {
+      auto type = static_cast<mode_t>(command.mode) & S_IFMT;
+      if (type != S_IFCHR && type != S_IFBLK) return fail(fault::invalid, "The stream has a node of no known type");
+      return node(type, static_cast<dev_t>(command.device));
+    }
+    case send_verb::symlink: {
+      std::string target{command.link};
+      if (target.empty() || target.size() >= 4096 || target.find('\0') != target.npos)
+        return fail(fault::invalid, "The stream has a symbolic link with an invalid target, " + shown(command.path));
+      return done(symlinkat(target.c_str(), parent, name) == 0, "create the link", command.path);
+    }
+    default:
+      return node(S_IFREG);
+  }
+}
+
+// A stream creates each entry in the root, and takes it to have no ACL. The root's default ACL would open it to others.
+outcome<void> drop_inherited_acls(int parent, const char* name, std::string_view path) {
+  if (fchdir(parent) != 0) return failed("enter the directory of", path);
+  for (const char* acl : {"system.posix_acl_access", "system.posix_acl_default"})
+    if (lremovexattr(name, acl) != 0 && errno != ENODATA && errno != ENOTSUP) return failed("clear the ACL of", path);
   return {};
 }
 
@@ -173,33 +209,9 @@ outcome<void> stream_tree::act(const send_command& command) {
 
 outcome<void> stream_tree::make(const send_command& command) {
   if (++entries_ > limits_.entries_max) return too_many();
-  auto at = locate(command.path);
-  if (!at) return tl::unexpected{at.error()};
-  const char* name = at->name.c_str();
-  auto node = [&](mode_t type, dev_t device = 0) {
-    return done(mknodat(at->parent, name, type | 0600, device) == 0, "make", command.path);
-  };
-  switch (command.verb) {
-    case send_verb::make_directory:
-      return done(mkdirat(at->parent, name, 0700) == 0, "create the directory", command.path);
-    case send_verb::make_fifo:
-      return node(S_IFIFO);
-    case send_verb::make_socket:
-      return node(S_IFSOCK);
-    case send_verb::make_node: {
-      auto type = static_cast<mode_t>(command.mode) & S_IFMT;
-      if (type != S_IFCHR && type != S_IFBLK) return fail(fault::invalid, "The stream has a node of no known type");
-      return node(type, static_cast<dev_t>(command.device));
-    }
-    case send_verb::symlink: {
-      std::string target{command.link};
-      if (target.empty() || target.size() >= 4096 || target.find('\0') != target.npos)
-        return fail(fault::invalid, "The stream has a symbolic link with an invalid target, " + shown(command.path));
-      return done(symlinkat(target.c_str(), at->parent, name) == 0, "create the link", command.path);
-    }
-    default:
-      return node(S_IFREG);
-  }
+  auto at = TRY(locate(command.path));
+  TRY(create_entry(at.parent, at.name.c_str(), command));
+  return drop_inherited_acls(at.parent, at.name.c_str(), command.path);
 }
 
 outcome<stream_tree::second_place> stream_tree::locate_second(std::string_view path) const {
