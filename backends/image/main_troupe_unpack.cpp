@@ -18,7 +18,6 @@
 #include "runtime/base/text.hpp"
 
 #include <cerrno>
-#include <clocale>
 #include <optional>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -130,11 +129,10 @@ outcome<void> take_image(const order& what, std::vector<unique_fd> roots) {
   return walk_image(what, sink, rules);
 }
 
-outcome<void> walk_backup(backup_judge& judge, report& to, const archive_file& file) {
+outcome<void> walk_backup(entry_judge& judge, report& to, const archive_file& file) {
   auto format = TRY(format_at(file));
   if (!is_tar(format)) return fail(fault::invalid, "The file is not a backup: it is not a tarball");
-  TRY(walk_tar(file, judge, to));
-  return judge.finish();
+  return walk_tar(file, judge, to, format == image_format::tar ? tar_end::marked : tar_end::any);
 }
 
 outcome<void> take_backup(const order& what, std::vector<unique_fd> roots) {
@@ -153,6 +151,7 @@ outcome<void> take_backup(const order& what, std::vector<unique_fd> roots) {
   }
   auto judge = what.backup ? backup_judge{*what.backup, what.trees, all, limits} : backup_judge{};
   TRY(walk_backup(judge, to, file));
+  TRY(judge.finish());
   for (auto& sink : sinks) TRY(sink.finish());
   for (size_t i = 0; i < sinks.size(); ++i)
     to.skipped("device nodes in backup/" + what.trees[i] + ", which this server may not create",
@@ -164,13 +163,11 @@ outcome<void> take_backup(const order& what, std::vector<unique_fd> roots) {
 
 outcome<void> take_streams(const order& what) {
   auto file = TRY(open_archive(first_archive, 0));
-  auto format = TRY(format_at(file));
-  if (!is_tar(format)) return fail(fault::invalid, "The file is not a backup: it is not a tarball");
   report to{file.size};
   unpack_limits limits;
   limits.bytes_max = what.bytes_max;
   stream_judge judge{what.trees, first_target, limits};
-  TRY(walk_tar(file, judge, to));
+  TRY(walk_backup(judge, to, file));
   TRY(judge.finish());
   to.text(judge.text());
   to.done();
@@ -180,7 +177,6 @@ outcome<void> take_streams(const order& what) {
 outcome<void> run(int count, char** words) {
   auto what = TRY(parse_order(count, words));
   TRY(confinement::die_with(what.parent));
-  std::setlocale(LC_CTYPE, "C.UTF-8"); // names in archives
   std::vector<visible_tree> trees;
   for (size_t i = 0; i < what.targets(); ++i) trees.push_back({unique_fd{first_target + static_cast<int>(i)}});
   auto access = what.backup && what.to_disk ? tree_access::restore : tree_access::write;

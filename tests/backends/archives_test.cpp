@@ -26,7 +26,7 @@ void make_volume(const std::string& at) {
   spill(at + "/metadata.yaml", good_yaml);
   spill(at + "/templates/a.tpl", "template");
   spill(at + "/rootfs/etc/file", std::string(5000, 'x'));
-  REQUIRE(chown((at + "/rootfs/etc/file").c_str(), 1000, 3'000'000) == 0);
+  REQUIRE(chown((at + "/rootfs/etc/file").c_str(), 1000, 4'294'967'294) == 0);
   REQUIRE(chmod((at + "/rootfs/etc/file").c_str(), 04751) == 0);
   REQUIRE(setxattr((at + "/rootfs/etc/file").c_str(), "user.note", "a\0b", 3, 0) == 0);
   REQUIRE(link((at + "/rootfs/etc/file").c_str(), (at + "/rootfs/etc/same").c_str()) == 0);
@@ -115,7 +115,7 @@ TEST_CASE("what is packed comes out as it was, however it is compressed") {
   CHECK(slurp(s.into + "/templates/a.tpl") == "template");
   auto was = look_at(s.from + "/rootfs/etc/file"), is = look_at(s.into + "/rootfs/etc/file");
   CHECK(is.st_uid == 1000);
-  CHECK(is.st_gid == 3'000'000);
+  CHECK(is.st_gid == 4'294'967'294);
   CHECK(is.st_mode == was.st_mode);
   CHECK(is.st_mtim.tv_sec == was.st_mtim.tv_sec);
   CHECK(is.st_ino == look_at(s.into + "/rootfs/etc/same").st_ino);
@@ -129,6 +129,49 @@ TEST_CASE("what is packed comes out as it was, however it is compressed") {
   CHECK(sparse.st_blocks < 1000);
   CHECK(look_at(s.into + "/rootfs/node").st_rdev == makedev(1, 3));
   CHECK_FALSE(std::filesystem::exists(s.into + "/backup.yaml"));
+}
+
+TEST_CASE("the names of files, links and attributes come back byte for byte") {
+  const std::string names[] = {"caf\xc3\xa9",
+                               "cafe\xcc\x81",
+                               "\xe1\x84\x92\xe1\x85\xa1",
+                               "latin\xe9",
+                               "a b=c%41%25%20%",
+                               "\xed\xa0\xbd\xed\xb8\x80",
+                               "\xf0\x9f\x98\x80",
+                               std::string(200, 'x') + "o\xcc\x88"};
+  shelf s;
+  make_volume(s.from);
+  auto from = s.from + "/rootfs/", into = s.into + "/rootfs/";
+  for (const auto& name : names) {
+    spill(from + name, name);
+    REQUIRE(link((from + name).c_str(), (from + name + ".hard").c_str()) == 0);
+    REQUIRE(symlink(name.c_str(), (from + "to" + std::to_string(&name - names)).c_str()) == 0);
+    REQUIRE(setxattr((from + "sparse").c_str(), ("user." + name).c_str(), name.data(), name.size(), 0) == 0);
+  }
+  auto file = file_of("");
+  REQUIRE(pack_archive(backup_of(s.from), {"none"}, file, nullptr, nullptr).has_value());
+  auto taken = s.take(file);
+  INFO((taken ? "" : taken.error().message));
+  REQUIRE(taken.has_value());
+  for (const auto& name : names) {
+    INFO(name);
+    CHECK(slurp(into + name) == name);
+    CHECK(look_at(into + name).st_ino == look_at(into + name + ".hard").st_ino);
+    CHECK(std::filesystem::read_symlink(into + "to" + std::to_string(&name - names)).string() == name);
+    CHECK(getxattr((into + "sparse").c_str(), ("user." + name).c_str(), nullptr, 0) == std::ssize(name));
+  }
+}
+
+TEST_CASE("an uncompressed backup that ends between two entries is refused") {
+  shelf s;
+  make_volume(s.from);
+  auto file = file_of("");
+  auto size = pack_archive(backup_of(s.from), {"none"}, file, nullptr, nullptr).value();
+  REQUIRE(ftruncate(file.get(), static_cast<off_t>(size) - 1024) == 0); // the two blocks of zeros
+  auto taken = s.take(file);
+  REQUIRE_FALSE(taken.has_value());
+  CHECK(taken.error().message == "The archive is broken: it is truncated");
 }
 
 TEST_CASE("an instance over its image is packed as it looks from inside") {

@@ -42,8 +42,12 @@ private:
   tree_sink& sink_;
 };
 
+/// `marked`: the archive must end with its blocks of zeros. Nothing else shows that a plain tar was cut between
+/// entries.
+enum class tar_end { any, marked };
+
 /// Both walk an archive entry by entry.
-outcome<void> walk_tar(const archive_file& from, entry_judge& judge, report& to);
+outcome<void> walk_tar(const archive_file& from, entry_judge& judge, report& to, tar_end end = tar_end::any);
 outcome<void> walk_squashfs(const archive_file& from, unpack_rules& rules, tree_sink& sink, report& to);
 
 } // namespace troupe::unpack

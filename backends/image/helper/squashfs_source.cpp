@@ -258,7 +258,7 @@ outcome<attributes> walker::attributes_of(const sqfs_inode_generic_t& inode) {
   attributes out;
   if (int e = sqfs_id_table_index_to_id(ids_.get(), inode.base.uid_idx, &out.uid); e != 0) return broken_squashfs(e);
   if (int e = sqfs_id_table_index_to_id(ids_.get(), inode.base.gid_idx, &out.gid); e != 0) return broken_squashfs(e);
-  if (out.uid > INT32_MAX || out.gid > INT32_MAX)
+  if (out.uid == UINT32_MAX || out.gid == UINT32_MAX)
     return fail(fault::invalid, "The image has a file whose owner is out of range");
   out.mode = inode.base.mode & 07777;
   out.type = inode.base.mode & S_IFMT; // the library derives it from the type of the inode

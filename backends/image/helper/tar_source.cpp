@@ -4,6 +4,7 @@
 #include <archive.h>
 #include <archive_entry.h>
 #include <cerrno>
+#include <charconv>
 #include <memory>
 #include <sys/stat.h>
 
@@ -51,7 +52,7 @@ outcome<void> open_reader(archive* from, tar_input& in) {
 }
 
 entry_kind kind_of(archive_entry* e) {
-  if (archive_entry_hardlink(e) || archive_entry_hardlink_utf8(e)) return entry_kind::hardlink;
+  if (archive_entry_hardlink(e)) return entry_kind::hardlink;
   switch (archive_entry_filetype(e)) {
     case AE_IFREG:
       return entry_kind::file;
@@ -70,15 +71,32 @@ entry_kind kind_of(archive_entry* e) {
   }
 }
 
-/// Names that are not in the locale's encoding come as UTF-8 only.
-std::string_view either(const char* plain, const char* utf8) { return plain ? plain : utf8 ? utf8 : ""; }
+// The process must stay in the locale "C". libarchive then fails to convert a name that is not ASCII, warns, and
+// returns its bytes. With UTF-8 it would compose accents, and two different names could become one.
+std::string_view bytes_of(const char* name) { return name ? name : ""; }
+
+// In the names of attributes, GNU tar escapes "%" and "=", and libarchive also spaces, controls and all beyond ASCII.
+// libarchive reads none of that back.
+std::string unescaped_xattr_name(std::string_view name) {
+  std::string out;
+  for (size_t at = 0; at < name.size(); ++at) {
+    auto escape = name.substr(at, 3);
+    unsigned byte = 0;
+    bool is_escape = escape.size() == 3 && escape[0] == '%' &&
+                     std::from_chars(escape.data() + 1, escape.data() + 3, byte, 16).ptr == escape.data() + 3 &&
+                     byte != 0 && (byte <= ' ' || byte > '~' || byte == '%' || byte == '=');
+    out += is_escape ? static_cast<char>(byte) : name[at];
+    if (is_escape) at += 2;
+  }
+  return out;
+}
 
 archive_entry_facts facts_of(archive_entry* e) {
   archive_entry_facts out;
   out.kind = kind_of(e);
-  out.path = either(archive_entry_pathname(e), archive_entry_pathname_utf8(e));
-  if (out.kind == entry_kind::hardlink) out.link = either(archive_entry_hardlink(e), archive_entry_hardlink_utf8(e));
-  if (out.kind == entry_kind::symlink) out.link = either(archive_entry_symlink(e), archive_entry_symlink_utf8(e));
+  out.path = bytes_of(archive_entry_pathname(e));
+  if (out.kind == entry_kind::hardlink) out.link = bytes_of(archive_entry_hardlink(e));
+  if (out.kind == entry_kind::symlink) out.link = bytes_of(archive_entry_symlink(e));
   auto size = archive_entry_size(e);
   out.size = size > 0 ? static_cast<uint64_t>(size) : 0;
   return out;
@@ -87,8 +105,9 @@ archive_entry_facts facts_of(archive_entry* e) {
 outcome<attributes> attributes_of(archive_entry* e) {
   attributes out;
   auto uid = archive_entry_uid(e), gid = archive_entry_gid(e);
-  if (uid < 0 || gid < 0 || uid > INT32_MAX || gid > INT32_MAX)
-    return fail(fault::invalid, "The image has a file whose owner is out of range");
+  if (uid < 0 || gid < 0 || uid >= UINT32_MAX || gid >= UINT32_MAX)
+    return fail(fault::invalid, "The archive has a file whose owner is out of range, \"" +
+                                    std::string{bytes_of(archive_entry_pathname(e)).substr(0, 200)} + '"');
   out.uid = static_cast<uint32_t>(uid);
   out.gid = static_cast<uint32_t>(gid);
   out.mode = archive_entry_perm(e) & 07777;
@@ -99,7 +118,8 @@ outcome<attributes> attributes_of(archive_entry* e) {
   const void* value;
   size_t size;
   for (archive_entry_xattr_reset(e); archive_entry_xattr_next(e, &name, &value, &size) == ARCHIVE_OK;)
-    if (keeps_xattr(name)) out.xattrs.emplace_back(name, std::string{static_cast<const char*>(value), size});
+    if (keeps_xattr(name))
+      out.xattrs.emplace_back(unescaped_xattr_name(name), std::string{static_cast<const char*>(value), size});
   return out;
 }
 
@@ -131,13 +151,15 @@ outcome<void> take(archive* from, archive_entry* e, entry_judge& judge) {
   return to->end_file(*attrs);
 }
 
-outcome<void> walk_entries(tar_input& in, entry_judge& judge) {
+outcome<void> walk_entries(tar_input& in, entry_judge& judge, tar_end end) {
   reader from{archive_read_new(), archive_read_free};
   if (!from) return fail(fault::too_large, "Not enough memory to read the image");
   if (auto ok = open_reader(from.get(), in); !ok) return ok;
   for (archive_entry* e = nullptr; !judge.satisfied();) {
     auto r = archive_read_next_header(from.get(), &e);
     if (r == ARCHIVE_EOF) {
+      bool has_mark = archive_filter_bytes(from.get(), 0) > archive_read_header_position(from.get());
+      if (!has_mark && end == tar_end::marked) return broken("it is truncated");
       auto verified = in.stream.verify_end();
       return verified ? verified : broken(verified.error().message);
     }
@@ -156,9 +178,9 @@ outcome<std::optional<entry_judge::verdict>> image_judge::judge(const archive_en
   return verdict{std::move(**where), &sink_};
 }
 
-outcome<void> walk_tar(const archive_file& file, entry_judge& judge, report& to) {
+outcome<void> walk_tar(const archive_file& file, entry_judge& judge, report& to, tar_end end) {
   tar_input in{{file, to}};
-  auto walked = walk_entries(in, judge);
+  auto walked = walk_entries(in, judge, end);
   if (in.thrown) std::rethrow_exception(in.thrown);
   return walked;
 }

@@ -55,6 +55,12 @@ void add_extents(archive_entry* e, const std::vector<extent>& extents, off_t siz
   if (extents.empty()) archive_entry_sparse_add_entry(e, 0, 0);
 }
 
+// As Java writes characters beyond 16 bits.
+bool has_surrogate(std::string_view name) {
+  auto is_surrogate = [](unsigned char first, unsigned char second) { return first == 0xed && second >= 0xa0; };
+  return std::ranges::adjacent_find(name, is_surrogate) != name.end();
+}
+
 void describe(archive_entry* e, const packed_entry& entry, int content) {
   auto& facts = entry.facts;
   archive_entry_copy_pathname(e, entry.path.c_str());
@@ -69,6 +75,9 @@ void describe(archive_entry* e, const packed_entry& entry, int content) {
   }
   if (!entry.link.empty()) archive_entry_copy_symlink(e, entry.link.c_str());
   if (!entry.hardlink.empty()) archive_entry_copy_hardlink(e, entry.hardlink.c_str());
+  // libarchive would rewrite such a name as proper UTF-8. One invalid text makes it keep the bytes of all.
+  if (has_surrogate(entry.path) || has_surrogate(entry.link) || has_surrogate(entry.hardlink))
+    archive_entry_copy_gname(e, "\xff");
   for (auto& [name, value] : entry.xattrs) archive_entry_xattr_add_entry(e, name.c_str(), value.data(), value.size());
 }
 

@@ -20,7 +20,7 @@ namespace troupe::transfer {
 namespace {
 
 constexpr size_t block_size = 256 << 10;
-constexpr uint64_t id_max = INT32_MAX;
+constexpr uint64_t id_max = UINT32_MAX - 1; // -1 means "unchanged" to chown
 
 std::string shown(std::string_view path) {
   std::string out = "\"";
