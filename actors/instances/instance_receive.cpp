@@ -26,12 +26,8 @@ std::string name_of(const snapshot_record& each) {
   return each.read([](auto s) { return text(s.getName()); });
 }
 
-int64_t second_of(const snapshot_record& each) {
-  return each.read([](auto s) { return s.getCreatedAt(); }) / second_ns;
-}
-
 bool is_same(const snapshot_record& there, const offered_snapshot& offer) {
-  return name_of(there) == offer.name && second_of(there) == offer.created_at / second_ns;
+  return there.read([&](auto s) { return is_same_snapshot(view(s.getName()), s.getCreatedAt(), offer); });
 }
 
 to_instance whom_of(const saga_step& step) {

@@ -2,11 +2,17 @@
 
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/names.hpp"
+#include "messages/time.hpp"
 #include "messages/try.hpp"
 
 #include <set>
 
 namespace troupe {
+
+bool is_same_snapshot(std::string_view name, int64_t created_at, const offered_snapshot& offer) {
+  const int64_t unit = created_at % second_ns == 0 || offer.created_at % second_ns == 0 ? second_ns : 1;
+  return name == offer.name && created_at / unit == offer.created_at / unit;
+}
 
 outcome<void> check_offered_names(const std::vector<offered_snapshot>& offers) {
   constexpr size_t snapshots_max = 4096;

@@ -15,8 +15,11 @@ struct offered_snapshot {
   std::vector<std::string> profiles;
   bool ephemeral = false, stateful = false;
   int architecture = 0;                                     // as LXD numbers them
-  int64_t created_at = 0, last_used_at = 0, expires_at = 0; // ns, whole seconds
+  int64_t created_at = 0, last_used_at = 0, expires_at = 0; // ns; whole seconds, except a Troupe server's created_at
 };
+/// Whether a snapshot here is the offered one. LXD and older releases send whole seconds, and what came from them is
+/// stored so; only the second is compared then.
+bool is_same_snapshot(std::string_view name, int64_t created_at, const offered_snapshot& offer);
 /// fault::invalid, too_large: the names are not valid and distinct, or there are too many.
 outcome<void> check_offered_names(const std::vector<offered_snapshot>& offers);
 

@@ -29,8 +29,7 @@ constexpr std::string_view snapshot_mark = "snapshot-";
 // LXD 5.0 does not say when a snapshot was created. Its name alone identifies it then.
 bool is_offered_as(const volume_snapshot& here, const offered_snapshot& offer) {
   return here.read([&](schema::VolumeSnapshotSpec::Reader s) {
-    return view(s.getName()) == offer.name &&
-           (offer.created_at == 0 || s.getCreatedAt() / second_ns == offer.created_at / second_ns);
+    return is_same_snapshot(view(s.getName()), offer.created_at == 0 ? 0 : s.getCreatedAt(), offer);
   });
 }
 

@@ -46,6 +46,7 @@ void fill_offer(wire::SnapshotOffer& into, const offered_snapshot& from) {
   into.set_architecture(from.architecture);
   into.set_stateful(from.stateful);
   into.set_created(seconds_of_time(from.created_at));
+  if (from.created_at > 0) into.set_created_fraction(static_cast<uint32_t>(from.created_at % second_ns));
   into.set_last_used(seconds_of_time(from.last_used_at));
   if (from.expires_at > 0) into.set_expires(seconds_of_time(from.expires_at));
 }
@@ -62,6 +63,7 @@ offered_snapshot read_offer(const wire::SnapshotOffer& from) {
     for (auto& [key, value] : map_of(device.config())) into.insert_or_assign(key, value);
   }
   out.created_at = ns_of(from.created());
+  if (out.created_at > 0 && from.created() < far_start_seconds) out.created_at += from.created_fraction() % second_ns;
   out.last_used_at = ns_of(from.last_used());
   out.expires_at = ns_of(from.expires());
   return out;

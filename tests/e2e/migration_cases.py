@@ -118,6 +118,22 @@ class Copies:
         self.assertNotIn("old", self.snapshots(name))
         eventually(lambda: len(self.volumes(self.far)) == before - 1, "the removed snapshot's volume goes")
 
+    def test_a_refresh_replaces_a_snapshot_of_the_same_name_and_second(self):
+        name = self.stopped("twin")
+        url, seconds = f"/1.0/instances/{name}/snapshots", []
+        while len(set(seconds[-2:])) != 1 or len(seconds) < 2:
+            self.write(name, f"state {len(seconds)}")
+            self.near.lxc("snapshot", name, f"s{len(seconds)}")
+            seconds.append(self.near.get(f"{url}/s{len(seconds)}")["created_at"][:19])
+            self.assertLess(len(seconds), 100, "no two snapshots fall into one second")
+        earlier, later = f"s{len(seconds) - 2}", f"s{len(seconds) - 1}"
+        self.copy(name)
+        self.near.lxc("delete", f"{name}/{earlier}")
+        self.near.lxc("rename", f"{name}/{later}", f"{name}/{earlier}")
+        self.copy(name, "--refresh")
+        self.far.lxc("restore", name, earlier)
+        self.assertEqual(self.read(name), f"state {len(seconds) - 1}")
+
 
 class Kills:
     """Whatever moves the data, nothing of it outlives its daemon."""

@@ -55,7 +55,7 @@ TEST_CASE("an offer comes through as it was made") {
                              true,
                              false,
                              2,
-                             5'000'000'000,
+                             5'000'000'007,
                              6'000'000'000,
                              0});
   auto came = decode_header(encode(offer));
@@ -69,8 +69,20 @@ TEST_CASE("an offer comes through as it was made") {
   CHECK(one.config == offer.snapshots.front().config);
   CHECK(one.devices == offer.snapshots.front().devices);
   CHECK(one.profiles == offer.snapshots.front().profiles);
-  CHECK((one.ephemeral && one.created_at == 5'000'000'000 && one.last_used_at == 6'000'000'000 && one.expires_at == 0));
+  CHECK((one.ephemeral && one.created_at == 5'000'000'007 && one.last_used_at == 6'000'000'000 && one.expires_at == 0));
   CHECK(common(*came).options() == std::vector<std::string>{"--xattrs", "--filter=-x security.selinux", "--delete"});
+}
+
+TEST_CASE("snapshots of one name and second differ by their nanoseconds, where both are known") {
+  auto is_same = [](int64_t here, int64_t offered) {
+    return is_same_snapshot("a", here, {.name = "a", .created_at = offered});
+  };
+  CHECK(is_same(5'000'000'007, 5'000'000'007));
+  CHECK_FALSE(is_same(5'000'000'007, 5'000'000'008));
+  CHECK(is_same(5'000'000'000, 5'000'000'008));
+  CHECK(is_same(5'000'000'007, 5'000'000'000));
+  CHECK_FALSE(is_same(5'000'000'000, 6'000'000'000));
+  CHECK_FALSE(is_same_snapshot("a", 7, {.name = "b", .created_at = 7}));
 }
 
 TEST_CASE("who names no features speaks as servers of old do") {
