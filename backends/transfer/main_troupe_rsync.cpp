@@ -1,8 +1,8 @@
 // Runs rsync where it sees one volume and nothing else. Descriptors: 2 complaints, 3 the tree, 4 the wire (a socket).
 //   troupe-rsync send PARENT OPTION...     sends what is in the tree
 //   troupe-rsync receive PARENT OPTION...  makes the tree what is sent
-//   troupe-rsync describe PARENT [--changing]  sends the tree's manifest (helper/manifest.hpp)
-//   troupe-rsync verify PARENT             applies a manifest to the tree
+//   troupe-rsync describe PARENT [--changing] [--acls]  sends the tree's manifest (helper/manifest.hpp)
+//   troupe-rsync verify PARENT [--acls]    applies a manifest to the tree
 //   troupe-rsync inspect PARENT            exits with 3 if the tree has attributes that only a manifest carries
 //   troupe-rsync salvage PARENT --partial-dir=NAME  after a broken receive with that option
 //   (helper/unfinished_file.hpp)
@@ -111,10 +111,10 @@ constexpr verb verbs[] = {
     {"receive", transfer::tree_use::write, [](const option_list& options) { return run_rsync(true, options); }},
     {"describe", transfer::tree_use::read_attributes,
      [](const option_list& options) {
-       return exit_code(transfer::send_manifest(wire_fd, has(options, "--changing")));
+       return exit_code(transfer::send_manifest(wire_fd, has(options, "--changing"), has(options, "--acls")));
      }},
     {"verify", transfer::tree_use::write_attributes,
-     [](const option_list&) { return exit_code(transfer::apply_manifest(wire_fd)); }},
+     [](const option_list& options) { return exit_code(transfer::apply_manifest(wire_fd, has(options, "--acls"))); }},
     {"inspect", transfer::tree_use::read_attributes, inspect},
     {"salvage", transfer::tree_use::write, salvage},
 };

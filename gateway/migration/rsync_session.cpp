@@ -233,13 +233,16 @@ outcome<void> rsync_session::run(way which, unique_fd tree, message_channel& ove
 outcome<void> rsync_session::send_manifest(unique_fd tree, bool changing, message_channel& over) const {
   std::vector<std::string> flags;
   if (changing) flags.emplace_back("--changing");
+  if (manifest_acls) flags.emplace_back("--acls");
   return run_helper(*this, "describe", flags, std::move(tree), over).and_then([](const helper_end& end) {
     return check_exit("Listing the sent files", end);
   });
 }
 
 outcome<void> rsync_session::apply_manifest(unique_fd tree, message_channel& over) const {
-  return run_helper(*this, "verify", {}, std::move(tree), over).and_then([](const helper_end& end) {
+  std::vector<std::string> flags;
+  if (manifest_acls) flags.emplace_back("--acls");
+  return run_helper(*this, "verify", flags, std::move(tree), over).and_then([](const helper_end& end) {
     return check_exit("Verifying the received files", end);
   });
 }

@@ -293,6 +293,7 @@ outcome<void> send_by_rsync(const outgoing& what, const transfer_header& answer,
   auto features = common(answer);
   auto& progress = report.progress;
   rsync_session session{rsync, features.options(), {}};
+  session.manifest_acls = features.manifest_acls;
   bool has_disk = layout_of(what.kind()).has_disk;
   tree_sender trees{answer, data, report};
   for (auto& [offer, volume] : what.snapshots) {

@@ -286,6 +286,11 @@ class Pins(Pulls, Pair):
             (root / "root/replaced").rmdir()
             os.link(root / "root/kept", root / "root/replaced")
             (root / "root/inherits/plain").write_text("has no ACL")
+            (root / "root/inherits/private").mkdir(mode=0o2750)
+            os.mkfifo(root / "root/inherits/fifo")
+            (root / "root/shared").mkdir()
+            (root / "root/shared").chmod(0o2770)
+            os.setxattr(root / "root/shared", "system.posix_acl_access", ACL)
             os.removexattr(root / "root/inherits", "system.posix_acl_access")
             os.setxattr(root / "root/inherits", "system.posix_acl_default", ACL)
             for path in ("etc/a", "etc/b"):

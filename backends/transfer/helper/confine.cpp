@@ -50,7 +50,8 @@ outcome<void> keep_only(std::initializer_list<int> capabilities) {
 
 outcome<void> drop_rights_for(tree_use how) {
   if (how == tree_use::read) return keep_only({CAP_DAC_READ_SEARCH});
-  if (how != tree_use::write) return keep_only({CAP_DAC_READ_SEARCH, CAP_SYS_ADMIN});
+  if (how == tree_use::read_attributes) return keep_only({CAP_DAC_READ_SEARCH, CAP_SYS_ADMIN});
+  if (how == tree_use::write_attributes) return keep_only({CAP_DAC_READ_SEARCH, CAP_SYS_ADMIN, CAP_FOWNER, CAP_FSETID});
   return keep_only({CAP_CHOWN, CAP_DAC_OVERRIDE, CAP_FOWNER, CAP_FSETID, CAP_SETFCAP, CAP_MKNOD});
 }
 

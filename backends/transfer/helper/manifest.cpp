@@ -55,13 +55,19 @@ outcome<void> walk(bool changing, const visitor& visit) {
   return errno == 0 ? outcome<void>{} : failed("read", top);
 }
 
-outcome<std::vector<std::string>> trusted_names(const char* path) {
+bool is_acl(std::string_view name) { return name == "system.posix_acl_access" || name == "system.posix_acl_default"; }
+
+bool is_carried(std::string_view name, bool with_acls) {
+  return is_guests_trusted_attribute(name) || (with_acls && is_acl(name));
+}
+
+outcome<std::vector<std::string>> carried_names(const char* path, bool with_acls) {
   static char names[XATTR_LIST_MAX];
   auto length = llistxattr(path, names, sizeof names);
   if (length < 0 && errno != ENOTSUP) return failed("list the extended attributes of", path);
   std::vector<std::string> out;
   for (ssize_t at = 0; at < length; at += static_cast<ssize_t>(std::strlen(names + at)) + 1)
-    if (is_guests_trusted_attribute(names + at)) out.emplace_back(names + at);
+    if (is_carried(names + at, with_acls)) out.emplace_back(names + at);
   return out;
 }
 
@@ -117,8 +123,8 @@ outcome<std::string> get_field(FILE* from) {
   return out;
 }
 
-outcome<void> put_attributes(FILE* to, const char* path) {
-  auto names = trusted_names(path);
+outcome<void> put_attributes(FILE* to, const char* path, bool with_acls) {
+  auto names = carried_names(path, with_acls);
   if (!names) return tl::unexpected{names.error()};
   static char value[XATTR_SIZE_MAX];
   for (auto& name : *names) {
@@ -131,8 +137,8 @@ outcome<void> put_attributes(FILE* to, const char* path) {
   return {};
 }
 
-outcome<void> remove_attributes(const char* path) {
-  auto names = trusted_names(path);
+outcome<void> remove_attributes(const char* path, bool with_acls) {
+  auto names = carried_names(path, with_acls);
   if (!names) return tl::unexpected{names.error()};
   for (auto& name : *names)
     if (lremovexattr(path, name.c_str()) != 0) return failed("remove an extended attribute of", path);
@@ -140,7 +146,7 @@ outcome<void> remove_attributes(const char* path) {
 }
 
 /// Sets attributes until the empty path. No path leads to a writable file outside of the tree: see confine.hpp.
-outcome<void> set_attributes(FILE* from, bool changing) {
+outcome<void> set_attributes(FILE* from, bool changing, bool with_acls) {
   for (;;) {
     auto path = get_field(from);
     if (!path) return tl::unexpected{path.error()};
@@ -148,23 +154,25 @@ outcome<void> set_attributes(FILE* from, bool changing) {
     auto name = get_field(from);
     auto value = name ? get_field(from) : name;
     if (!value) return tl::unexpected{value.error()};
-    if (name->find('\0') != name->npos || !is_guests_trusted_attribute(*name))
+    if (name->find('\0') != name->npos || !is_carried(*name, with_acls))
       return fail(fault::invalid, "The manifest has an extended attribute that an instance may not have");
     if (lsetxattr(path->c_str(), name->c_str(), value->data(), value->size(), 0) == 0) continue;
-    if (!changing || !has_vanished(errno)) return failed("set an extended attribute of", path->c_str());
+    bool has_other_type = is_acl(*name) && (errno == EACCES || errno == ENOTSUP);
+    if (!changing || !(has_vanished(errno) || has_other_type))
+      return failed("set an extended attribute of", path->c_str());
   }
 }
 
 } // namespace
 
-outcome<void> send_manifest(int wire, bool changing) {
+outcome<void> send_manifest(int wire, bool changing, bool with_acls) {
   stream to{fdopen(wire, "w"), std::fclose};
   if (!to) return failed("send", "the manifest");
   put_field(to.get(), changing ? changing_tree : stable_tree);
   tree_digest digest;
   auto walked = walk(changing, [&](const char* path, const struct stat& facts) {
     auto added = changing ? outcome<void>{} : digest.add(path, facts);
-    return added ? put_attributes(to.get(), path) : added;
+    return added ? put_attributes(to.get(), path, with_acls) : added;
   });
   if (!walked) return walked;
   put_field(to.get(), "");
@@ -175,18 +183,18 @@ outcome<void> send_manifest(int wire, bool changing) {
   return fail(fault::invalid, "The other server has not accepted the manifest");
 }
 
-outcome<void> apply_manifest(int wire) {
+outcome<void> apply_manifest(int wire, bool with_acls) {
   stream from{fdopen(wire, "r"), std::fclose};
   if (!from) return failed("receive", "the manifest");
   tree_digest digest;
   auto walked = walk(false, [&](const char* path, const struct stat& facts) {
-    return digest.add(path, facts).and_then([&] { return remove_attributes(path); }); // those of the base
+    return digest.add(path, facts).and_then([&] { return remove_attributes(path, with_acls); });
   });
   if (!walked) return walked;
   auto form = get_field(from.get());
   if (!form) return tl::unexpected{form.error()};
   if (*form != stable_tree && *form != changing_tree) return fail(fault::invalid, "The manifest cannot be parsed");
-  if (auto set = set_attributes(from.get(), *form == changing_tree); !set) return set;
+  if (auto set = set_attributes(from.get(), *form == changing_tree, with_acls); !set) return set;
   auto theirs = get_field(from.get());
   if (!theirs) return tl::unexpected{theirs.error()};
   if (*form == changing_tree || *theirs == digest.text()) return {};
@@ -197,7 +205,7 @@ outcome<void> apply_manifest(int wire) {
 outcome<size_t> count_trusted_attributes() {
   size_t count = 0;
   auto walked = walk(true, [&](const char* path, const struct stat&) {
-    return trusted_names(path).map([&](const std::vector<std::string>& names) { count += names.size(); });
+    return carried_names(path, false).map([&](const std::vector<std::string>& names) { count += names.size(); });
   });
   return walked.map([&] { return count; });
 }
