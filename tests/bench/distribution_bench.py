@@ -1,8 +1,12 @@
-"""The data paths with Debian's files, beside a real LXD in turns: an image's import and first use, a copy from btrfs to `dir`,
-an export with gzip, and its import. The ratio is LXD's median divided by ours.
+"""The data paths with Debian's files, in turns with a real LXD, and with Incus if it is installed: an image's import and first use,
+a copy from btrfs to `dir`, an export and a publication with gzip, and the export's import. The ratio is the best peer's median
+divided by ours. BENCH_ROOT names a tar of another root, and BENCH_COPIES puts the files into the image that many times.
 
-`unsynced` is what a sync of the host takes right after the reply, in milliseconds: the data that a power cut would have lost."""
+`unsynced` is what a sync of the host takes right after the reply, in milliseconds: the data that a power cut would have lost.
+`floor` is what no server can avoid: the image's SHA-256, which is sequential, and the synced write of the files' bytes as one file.
+`tools` is the same work by unsquashfs, cp and tar, with a sync."""
 
+import hashlib
 import json
 import os
 import pathlib
@@ -14,28 +18,40 @@ import tempfile
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
-from bench_client import BenchDaemon, Client, Refused, Timings, report  # noqa: E402
+from bench_client import BenchDaemon, Client, Refused, Timings, report, status_kb  # noqa: E402
 from cloud_init_test import image_root, write_metadata  # noqa: E402
-from real_lxd import Lxd  # noqa: E402
+from real_lxd import Incus, Lxd  # noqa: E402
 from troupe_e2e import run  # noqa: E402
 
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "3"))
-POOL = "{size: 6GiB}"
+COPIES = int(os.environ.get("BENCH_COPIES", "1"))
+POOL = f"{{size: {5 + COPIES}GiB}}"
+
+
+def root_archive():
+    return pathlib.Path(os.environ.get("BENCH_ROOT") or image_root())
 
 
 def image_form(directory):
     write_metadata(directory / "metadata")
-    with tarfile.open(image_root()) as root:
-        root.extractall(directory / "tree", numeric_owner=True)
-    run("mksquashfs", directory / "tree", directory / "rootfs", "-quiet", "-no-progress", timeout=600)
+    for number in range(COPIES):
+        with tarfile.open(root_archive()) as root:
+            root.extractall(directory / "tree" / (f"copy{number}" if number else ""), numeric_owner=True)
+    run("mksquashfs", directory / "tree", directory / "rootfs", "-quiet", "-no-progress", "-no-duplicates", timeout=600 * COPIES)
     head = '--part\r\nContent-Disposition: form-data; name="{0}"; filename="{0}"\r\n\r\n'
     return b"".join(head.format(name).encode() + (directory / name).read_bytes() + b"\r\n" for name in ("metadata", "rootfs")) + b"--part--\r\n"
 
 
 class Side:
     def __init__(self, client):
-        self.client, self.timings, self.unsynced, self.export_size = client, Timings(), Timings(), 0
+        self.client, self.timings, self.unsynced, self.archive = client, Timings(), Timings(), b""
         client.call("POST", "/1.0/storage-pools", {"name": "other", "driver": "dir"})
+
+    def reconnect(self):
+        """A server closes a connection that has been idle during the others' turns."""
+        self.client.close()
+        self.client = Client(self.client.path)
+        return self.client
 
     def timed(self, name, work):
         os.sync()
@@ -62,29 +78,62 @@ class Side:
         return self.client.raw("GET", "/1.0/instances/first/backups/b/export")[1]
 
     def round(self, form):
+        self.reconnect()
         image = self.timed("image_import", lambda: self.upload("/1.0/images", "multipart/form-data; boundary=part", form))["metadata"]["fingerprint"]
         self.timed("first_creation", lambda: self.create("first", "default", {"type": "image", "fingerprint": image}))
         self.timed("copy_to_dir", lambda: self.create("copy", "other", {"type": "copy", "source": "first"}))
-        archive = self.timed("export", self.export)
-        self.export_size = len(archive)
+        self.archive = self.timed("export", self.export)
+        published = self.timed("publish", lambda: self.client.call("POST", "/1.0/images", {"source": {"type": "instance", "name": "first"}}))
         self.client.call("DELETE", "/1.0/instances/first")
-        self.timed("import", lambda: self.upload("/1.0/instances", "application/octet-stream", archive))
-        for path in ("instances/first", "instances/copy", f"images/{image}"):
+        self.timed("import", lambda: self.upload("/1.0/instances", "application/octet-stream", self.archive))
+        for path in ("instances/first", "instances/copy", f"images/{image}", f"images/{published['metadata']['fingerprint']}"):
             self.client.call("DELETE", f"/1.0/{path}")
 
     def report(self):
-        return {"times": self.timings.report(), "unsynced": self.unsynced.report(), "export_bytes": self.export_size}
+        return {"times": self.timings.report(), "unsynced": self.unsynced.report(), "export_bytes": len(self.archive)}
 
 
-def compare(daemon, lxd, form):
-    ours, theirs = sides = Side(daemon.client()), Side(Client(lxd.dir / "unix.socket"))
+class Baselines:
+    """Works in `btrfs` and `plain`, which are on the file systems of the two pools."""
+
+    def __init__(self, home, btrfs, plain):
+        self.home, self.btrfs, self.plain, self.floor, self.tools = home, btrfs, plain, Timings(), Timings()
+
+    def synced(self, timings, name, into, *command):
+        os.sync()
+        with timings.time(name):
+            run(*command, timeout=600 * COPIES)
+            run("sync", "-f", into)
+
+    def round(self, form, archive):
+        with self.floor.time("sha256"):
+            hashlib.sha256(form)
+        for name, place in (("write_to_btrfs", self.btrfs), ("write_to_dir", self.plain)):
+            place.mkdir()
+            megabytes = root_archive().stat().st_size * COPIES >> 20
+            self.synced(self.floor, name, place, "dd", "if=/dev/zero", f"of={place / 'bytes'}", "bs=1M", f"count={megabytes}")
+        (self.home / "export").write_bytes(archive)
+        self.synced(self.tools, "first_creation", self.btrfs, "unsquashfs", "-quiet", "-no-progress", "-dest", self.btrfs / "root", self.home / "rootfs")
+        self.synced(self.tools, "copy_to_dir", self.plain, "cp", "-a", self.btrfs / "root", self.plain)
+        self.synced(self.tools, "import", self.btrfs, "tar", "-xzf", self.home / "export", "-C", self.btrfs)
+        for place in (self.btrfs, self.plain):
+            shutil.rmtree(place)
+
+
+def compare(daemon, peers, home):
+    form, ours = image_form(home), Side(daemon.client())
+    theirs = {name: Side(Client(peer.dir / "unix.socket")) for name, peer in peers.items()}
+    sides, baselines = [ours, *theirs.values()], Baselines(home, daemon.dir / "storage-pools/default/baseline", home / "baseline")
     for number in range(ROUNDS):
         for side in sides if number % 2 else reversed(sides):
             side.round(form)
+        baselines.round(form, ours.archive)
     for side in sides:
-        side.client.call("DELETE", "/1.0/storage-pools/other")
-    ratios = {name: round(statistics.median(theirs.timings.all[name]) / statistics.median(times), 2) for name, times in ours.timings.all.items()}
-    return {"troupe": ours.report(), "lxd": theirs.report(), "ratio": ratios}
+        side.reconnect().call("DELETE", "/1.0/storage-pools/other")
+    best = lambda name: min(statistics.median(side.timings.all[name]) for side in theirs.values())
+    return {"troupe": ours.report(), **{name: side.report() for name, side in theirs.items()},
+            "ratio": {name: round(best(name) / statistics.median(times), 2) for name, times in ours.timings.all.items()},
+            "floor": baselines.floor.report(), "tools": baselines.tools.report(), "peak_kb": status_kb(daemon.process.pid, "VmHWM")}
 
 
 def main():
@@ -92,13 +141,18 @@ def main():
         return report({"skipped": "Debian's package lxd is not installed"})
     home = pathlib.Path(tempfile.mkdtemp(prefix="troupe-lxd-", dir="/var/tmp"))
     home.chmod(0o711)
-    daemon, lxd = BenchDaemon("btrfs", POOL), Lxd(home, "btrfs", pool_config=POOL)
+    daemon, peers = BenchDaemon("btrfs", POOL), {}
     try:
         daemon.start().set_up()
         daemon.client().call("PATCH", "/1.0/projects/default", {"config": {"trash.expiry": "0d"}})
-        report(compare(daemon, lxd, image_form(home)) if lxd.is_ready() else {"skipped": "LXD does not start on this host"})
+        for name, kind in {"lxd": Lxd, "incus": Incus}.items():
+            if kind.is_installed():
+                (home / name).mkdir(mode=0o711)
+                peers[name] = kind(home / name, "btrfs", pool_config=POOL)
+        report(compare(daemon, peers, home) if all(peer.is_ready() for peer in peers.values()) else {"skipped": "A peer does not start on this host"})
     finally:
-        lxd.close()
+        for peer in peers.values():
+            peer.close()
         daemon.finish()
         shutil.rmtree(home, ignore_errors=True)
 
