@@ -49,7 +49,10 @@ class Peers(Pair):
         with root_of(self.near, name) as root:
             os.setxattr(root / "root", "trusted.overlay.opaque", b"y")
         self.lxc("copy", f"near:{name}", f"{remote}:{name}", "--refresh")
-        self.assertIn("trusted.*", eventually(warnings, "the warning")[0]["last_message"])
+        if isinstance(peer, Lxd):
+            self.assertIn("trusted.*", eventually(warnings, "the warning")[0]["last_message"])
+        else:
+            self.assertEqual((differences(tree_of(peer, name), tree_of(self.near, name)), warnings()), ([], []))
 
     @unittest.skipUnless(shutil.which("lxd"), "the package lxd is not installed")
     def test_lxd(self):
