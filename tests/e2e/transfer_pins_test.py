@@ -286,17 +286,28 @@ class Pins(Pulls, Pair):
             (root / "root/replaced").rmdir()
             os.link(root / "root/kept", root / "root/replaced")
             (root / "root/inherits/plain").write_text("has no ACL")
-            (root / "root/inherits/private").mkdir(mode=0o2750)
-            os.mkfifo(root / "root/inherits/fifo")
-            (root / "root/shared").mkdir()
-            (root / "root/shared").chmod(0o2770)
-            os.setxattr(root / "root/shared", "system.posix_acl_access", ACL)
             os.removexattr(root / "root/inherits", "system.posix_acl_access")
             os.setxattr(root / "root/inherits", "system.posix_acl_default", ACL)
             for path in ("etc/a", "etc/b"):
                 os.setxattr(root / path, "system.posix_acl_access", ACL)
             os.removexattr(root / "root", "trusted.gone")
             os.setxattr(root / "root/layer", "trusted.note", b"y")
+        self.lxc("copy", f"far:{name}", f"near:{name}", "--refresh")
+        self.assertEqual(differences(tree_of(self.near, name), tree_of(self.far, name)), [])
+
+    def test_a_refreshed_directory_does_not_inherit_a_default_acl(self):
+        name = self.small("inherit", self.far, snapshots=())
+        with root_of(self.far, name, writable=True) as root:
+            (root / "root/share").mkdir()
+            os.setxattr(root / "root/share", "system.posix_acl_default", ACL)
+        self.lxc("copy", f"far:{name}", f"near:{name}")
+        with root_of(self.far, name, writable=True) as root:
+            (root / "root/private").mkdir(mode=0o750)
+            os.mkfifo(root / "root/fifo")
+            for moved in ("private", "fifo"):
+                (root / "root" / moved).rename(root / "root/share" / moved)
+            (root / "root/share/common").mkdir()
+            (root / "root/share/common").chmod(0o2770)
         self.lxc("copy", f"far:{name}", f"near:{name}", "--refresh")
         self.assertEqual(differences(tree_of(self.near, name), tree_of(self.far, name)), [])
 
