@@ -145,6 +145,16 @@ outcome<void> remove_attributes(const char* path, bool with_acls) {
   return {};
 }
 
+/// Whether the attribute is an ACL that does not fit the entry's type, as after a guest has replaced it. Keeps errno.
+bool cannot_have(const char* path, std::string_view name) {
+  const int number = errno;
+  struct stat facts {};
+  bool is_misfit = is_acl(name) && lstat(path, &facts) == 0 &&
+                   (S_ISLNK(facts.st_mode) || (name.ends_with("default") && !S_ISDIR(facts.st_mode)));
+  errno = number;
+  return is_misfit;
+}
+
 /// Sets attributes until the empty path. No path leads to a writable file outside of the tree: see confine.hpp.
 outcome<void> set_attributes(FILE* from, bool changing, bool with_acls) {
   for (;;) {
@@ -157,8 +167,7 @@ outcome<void> set_attributes(FILE* from, bool changing, bool with_acls) {
     if (name->find('\0') != name->npos || !is_carried(*name, with_acls))
       return fail(fault::invalid, "The manifest has an extended attribute that an instance may not have");
     if (lsetxattr(path->c_str(), name->c_str(), value->data(), value->size(), 0) == 0) continue;
-    bool has_other_type = is_acl(*name) && (errno == EACCES || errno == ENOTSUP);
-    if (!changing || !(has_vanished(errno) || has_other_type))
+    if (!changing || !(has_vanished(errno) || cannot_have(path->c_str(), *name)))
       return failed("set an extended attribute of", path->c_str());
   }
 }
@@ -188,7 +197,9 @@ outcome<void> apply_manifest(int wire, bool with_acls) {
   if (!from) return failed("receive", "the manifest");
   tree_digest digest;
   auto walked = walk(false, [&](const char* path, const struct stat& facts) {
-    return digest.add(path, facts).and_then([&] { return remove_attributes(path, with_acls); });
+    // rsync gets the ACL of a regular file right. It must stay if a running guest has renamed the file since.
+    bool clears_acls = with_acls && !S_ISREG(facts.st_mode);
+    return digest.add(path, facts).and_then([&] { return remove_attributes(path, clears_acls); });
   });
   if (!walked) return walked;
   auto form = get_field(from.get());
