@@ -55,7 +55,7 @@ outcome<machine_ends> fill_folder(const boot_plan& plan, hardware_layout hardwar
       return tl::unexpected{done.error()};
   if (!with.write_seed) return ends;
   ends.seed = directory + "/" + seed_name;
-  worker_threads beside; // the media hold the agent four times, which is most of the daemon's work in a start
+  worker_threads beside; // the media hold the agent four times, which is half of the daemon's work in a start
   TRY(beside.start(1, 1));
   auto seeded = beside.submit([&] { return with.write_seed(ends.seed, plan.seed, agent); });
   auto written = write_other_media(plan, hardware, directory, agent);
