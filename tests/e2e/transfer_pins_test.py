@@ -12,7 +12,7 @@ import threading
 import time
 import unittest
 
-from foreign_source import RSYNC_OPTIONS, ForeignSource, Header, start_rsync
+from foreign_source import RSYNC_OPTIONS, ForeignSource, Header, relay, start_rsync
 from identities import Identity, free_port
 from migration_cases import Pulls
 from pair_e2e import Pair
@@ -333,6 +333,22 @@ class Pins(Pulls, Pair):
             arrived.append(tree_of(self.near, restored))
             self.near.delete(restored)
         self.assertEqual([tree["root"]["attributes"] for tree in arrived], [{"trusted.overlay.opaque": b"y"}] * 3)
+
+    def test_what_a_running_guest_renames_before_the_manifest_keeps_its_acl(self):
+        source, received = self.folder / "renaming", self.folder / "renamed"
+        for path in (source / "plain", source / "new", received / "plain", received / "old"):
+            path.mkdir(parents=True)
+            (path / "file").touch()
+            if path != source / "plain":
+                for name in ("system.posix_acl_access", "system.posix_acl_default"):
+                    os.setxattr(path, name, ACL)
+        os.setxattr(received / "old/file", "system.posix_acl_access", ACL)
+        (sender, sent), (receiver, taken) = start_rsync("describe", source, ["--changing", "--acls"]), start_rsync("verify", received, ["--acls"])
+        with sent, taken, concurrent.futures.ThreadPoolExecutor() as pool:
+            list(pool.map(relay, (sent, taken), (taken, sent)))
+        self.assertEqual((sender.wait(), receiver.wait()), (0, 0))
+        acls = lambda path: [os.getxattr(received / path, name) for name in os.listxattr(received / path)]
+        self.assertEqual([acls(path) for path in ("plain", "old", "old/file")], [[], [ACL, ACL], [ACL]])
 
     def test_manifests_are_read_under_a_seccomp_filter(self):
         tree = self.folder / "empty"

@@ -1,7 +1,9 @@
 #include "backends/transfer/helper/manifest.hpp"
 
 #include "backends/transfer/trusted_attributes.hpp"
+#include "messages/try.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <climits>
 #include <cstdio>
@@ -22,6 +24,7 @@ namespace {
 
 // On the wire every field is its length in four bytes, least significant first, and then its bytes:
 //   "stable" or "changing"; for each attribute its path, name and value; an empty path; the digest (empty if changing).
+// An ACL with an empty value is one that the entry does not have.
 constexpr std::string_view stable_tree = "stable", changing_tree = "changing";
 constexpr size_t field_bytes_max = XATTR_SIZE_MAX, length_bytes = 4;
 
@@ -55,7 +58,9 @@ outcome<void> walk(bool changing, const visitor& visit) {
   return errno == 0 ? outcome<void>{} : failed("read", top);
 }
 
-bool is_acl(std::string_view name) { return name == "system.posix_acl_access" || name == "system.posix_acl_default"; }
+constexpr std::string_view access_acl = "system.posix_acl_access", default_acl = "system.posix_acl_default";
+
+bool is_acl(std::string_view name) { return name == access_acl || name == default_acl; }
 
 bool is_carried(std::string_view name, bool with_acls) {
   return is_guests_trusted_attribute(name) || (with_acls && is_acl(name));
@@ -123,9 +128,19 @@ outcome<std::string> get_field(FILE* from) {
   return out;
 }
 
-outcome<void> put_attributes(FILE* to, const char* path, bool with_acls) {
+// The receiver removes only these, so an entry that a guest has renamed since keeps the ACLs that rsync brought.
+// rsync gets those of regular files right.
+void put_absent_acls(FILE* to, std::string_view path, mode_t mode, const std::vector<std::string>& present) {
+  if (S_ISREG(mode) || S_ISLNK(mode)) return;
+  for (auto name : {access_acl, default_acl})
+    if ((name == access_acl || S_ISDIR(mode)) && std::ranges::count(present, name) == 0)
+      for (auto field : {path, name, std::string_view{""}}) put_field(to, field);
+}
+
+outcome<void> put_attributes(FILE* to, const char* path, mode_t mode, bool with_acls) {
   auto names = carried_names(path, with_acls);
   if (!names) return tl::unexpected{names.error()};
+  if (with_acls) put_absent_acls(to, path, mode, *names);
   static char value[XATTR_SIZE_MAX];
   for (auto& name : *names) {
     auto size = lgetxattr(path, name.c_str(), value, sizeof value);
@@ -137,10 +152,8 @@ outcome<void> put_attributes(FILE* to, const char* path, bool with_acls) {
   return {};
 }
 
-outcome<void> remove_attributes(const char* path, bool with_acls) {
-  auto names = carried_names(path, with_acls);
-  if (!names) return tl::unexpected{names.error()};
-  for (auto& name : *names)
+outcome<void> remove_trusted_attributes(const char* path) {
+  for (auto& name : TRY(carried_names(path, false)))
     if (lremovexattr(path, name.c_str()) != 0) return failed("remove an extended attribute of", path);
   return {};
 }
@@ -155,6 +168,11 @@ bool cannot_have(const char* path, std::string_view name) {
   return is_misfit;
 }
 
+bool set_attribute(const char* path, const std::string& name, std::string_view value) {
+  if (!is_acl(name) || !value.empty()) return lsetxattr(path, name.c_str(), value.data(), value.size(), 0) == 0;
+  return lremovexattr(path, name.c_str()) == 0 || errno == ENODATA || errno == ENOTSUP;
+}
+
 /// Sets attributes until the empty path. No path leads to a writable file outside of the tree: see confine.hpp.
 outcome<void> set_attributes(FILE* from, bool changing, bool with_acls) {
   for (;;) {
@@ -166,7 +184,7 @@ outcome<void> set_attributes(FILE* from, bool changing, bool with_acls) {
     if (!value) return tl::unexpected{value.error()};
     if (name->find('\0') != name->npos || !is_carried(*name, with_acls))
       return fail(fault::invalid, "The manifest has an extended attribute that an instance may not have");
-    if (lsetxattr(path->c_str(), name->c_str(), value->data(), value->size(), 0) == 0) continue;
+    if (set_attribute(path->c_str(), *name, *value)) continue;
     if (!changing || !(has_vanished(errno) || cannot_have(path->c_str(), *name)))
       return failed("set an extended attribute of", path->c_str());
   }
@@ -181,7 +199,7 @@ outcome<void> send_manifest(int wire, bool changing, bool with_acls) {
   tree_digest digest;
   auto walked = walk(changing, [&](const char* path, const struct stat& facts) {
     auto added = changing ? outcome<void>{} : digest.add(path, facts);
-    return added ? put_attributes(to.get(), path, with_acls) : added;
+    return added ? put_attributes(to.get(), path, facts.st_mode, with_acls) : added;
   });
   if (!walked) return walked;
   put_field(to.get(), "");
@@ -197,9 +215,7 @@ outcome<void> apply_manifest(int wire, bool with_acls) {
   if (!from) return failed("receive", "the manifest");
   tree_digest digest;
   auto walked = walk(false, [&](const char* path, const struct stat& facts) {
-    // rsync gets the ACL of a regular file right. It must stay if a running guest has renamed the file since.
-    bool clears_acls = with_acls && !S_ISREG(facts.st_mode);
-    return digest.add(path, facts).and_then([&] { return remove_attributes(path, clears_acls); });
+    return digest.add(path, facts).and_then([&] { return remove_trusted_attributes(path); });
   });
   if (!walked) return walked;
   auto form = get_field(from.get());
