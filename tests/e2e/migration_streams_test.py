@@ -61,6 +61,19 @@ class BtrfsToBtrfs(Copies, Kills, Pulls, Pair):
                                for path in (".", "directory", "directory/file", "shared")}
         self.assertEqual(access(there), access(here))
 
+    def test_a_volumes_root_keeps_its_modification_time(self):
+        name, archive = self.name("time"), self.near.home / "time.tar"
+        self.near.lxc("storage", "volume", "create", "default", name)
+        here, there = (daemon.dir / f"storage-pools/default/custom/default_{name}" for daemon in self.daemons)
+        (here / "directory").mkdir()
+        (here / "directory/first").touch()
+        os.utime(here, (1e9, 1e9))
+        self.near.lxc("storage", "volume", "snapshot", "default", name)
+        (here / "directory/second").touch()
+        self.near.lxc("storage", "volume", "export", "default", name, archive, "--optimized-storage")
+        self.far.lxc("storage", "volume", "import", "default", archive)
+        self.assertEqual(there.stat().st_mtime, 1e9)
+
     def test_a_container_with_subvolumes_inside_goes_by_rsync(self):
         name = self.stopped("nested")
         run("btrfs", "subvolume", "create", self.near.dir / f"storage-pools/default/containers/{name}/rootfs/root/inner")

@@ -169,6 +169,9 @@ outcome<void> stream_tree::apply(const send_command& command) {
 outcome<void> stream_tree::begin(const send_command& command) {
   if ((command.verb == send_verb::snapshot) != base_.has_value() || (base_ && command.clone_id != base_->id))
     return fail(fault::invalid, "The stream's parent is not the previous subvolume");
+  struct stat root {};
+  if (fstat(base_ ? base_->root.get() : root_.get(), &root) != 0) return failed("stat", "/");
+  root_times_ = {root.st_atim, root.st_mtim};
   id_ = command.id;
   begun_ = true;
   return {};
@@ -325,6 +328,7 @@ outcome<void> stream_tree::settle(const send_command& command) {
   if (!at) return tl::unexpected{at.error()};
   if (command.verb == send_verb::set_times) {
     const timespec times[] = {command.accessed, command.modified};
+    if (command.path.empty()) root_times_ = std::to_array(times);
     return done(utimensat(at->parent, at->name.c_str(), times, AT_SYMLINK_NOFOLLOW) == 0, "set the times of",
                 command.path);
   }
@@ -338,6 +342,7 @@ outcome<void> stream_tree::settle(const send_command& command) {
 outcome<void> stream_tree::finish() {
   if (!begun_) return fail(fault::invalid, "The stream is empty");
   forget_places();
+  TRY(done(futimens(root_.get(), root_times_.data()) == 0, "set the times of", "/"));
   return done(syncfs(root_.get()) == 0, "write to disk", "/");
 }
 

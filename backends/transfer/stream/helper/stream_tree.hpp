@@ -4,6 +4,8 @@
 #include "backends/transfer/stream/send_stream.hpp"
 #include "messages/unique_fd.hpp"
 
+#include <array>
+
 namespace troupe::transfer {
 
 /// Makes a directory what a stream says: an empty one, or the copy of a base that the stream builds on. Nothing but
@@ -60,6 +62,7 @@ private:
   unpack_limits limits_;
   subvolume_id id_{};
   bool begun_ = false;
+  std::array<timespec, 2> root_times_{}; // set at the end, because a stream creates each entry in the root
   uint64_t entries_ = 0, bytes_ = 0;
   unique_fd parent_, file_; // those used last: commands come in runs
   std::string parent_path_, file_path_;
