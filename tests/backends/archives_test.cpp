@@ -1,6 +1,7 @@
 #include "backends/image/archives.hpp"
 #include "backends/image/bounded_yaml.hpp"
 #include "backends/storage/pool_volumes.hpp"
+#include "backends/storage/run_program.hpp"
 #include "runtime/base/sha256.hpp"
 #include "tests/backends/image_archives.hpp"
 
@@ -52,7 +53,7 @@ std::vector<archive_part> backup_of(const std::string& volume, const std::string
 
 struct shelf {
   scratch dir;
-  std::string from = dir / "from", into = dir / "into";
+  std::string from = dir / "from", into = dir / "into", skipped;
   shelf() {
     std::filesystem::create_directory(from);
     std::filesystem::create_directory(into);
@@ -67,7 +68,8 @@ struct shelf {
       targets.push_back({tree, volumes.back().get()});
     }
     auto machine = targets.front().tree == "virtual-machine";
-    return unpack_backup(machine ? backup_kind::machine : backup_kind::container, archive, targets, nullptr, nullptr);
+    return unpack_backup(machine ? backup_kind::machine : backup_kind::container, archive, targets, nullptr, nullptr,
+                         [this](const std::string& what) { skipped = what; });
   }
 };
 
@@ -76,6 +78,19 @@ struct stat look_at(const std::string& path) {
   INFO(path);
   REQUIRE(lstat(path.c_str(), &out) == 0);
   return out;
+}
+
+void run_tar(std::vector<std::string> words, const unique_fd& archive) {
+  words.insert(words.begin(),
+               {"tar", "-f", "/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(archive.get())});
+  auto ran = run_program(words);
+  INFO((ran ? "" : ran.error().message));
+  REQUIRE(ran.has_value());
+}
+
+std::string attribute_of(const std::string& path, const char* name) {
+  char value[256];
+  return {value, static_cast<size_t>(std::max<ssize_t>(getxattr(path.c_str(), name, value, sizeof value), 0))};
 }
 
 const item index_item{"backup/index.yaml", AE_IFREG, "name: c1\n"};
@@ -151,9 +166,12 @@ TEST_CASE("the names of files, links and attributes come back byte for byte") {
   }
   auto file = file_of("");
   REQUIRE(pack_archive(backup_of(s.from), {"none"}, file, nullptr, nullptr).has_value());
-  auto taken = s.take(file);
-  INFO((taken ? "" : taken.error().message));
-  REQUIRE(taken.has_value());
+  SECTION("by our unpacker") {
+    auto taken = s.take(file);
+    INFO((taken ? "" : taken.error().message));
+    REQUIRE(taken.has_value());
+  }
+  SECTION("by GNU tar") { run_tar({"--xattrs", "--strip-components=2", "-C", s.into, "-x"}, file); }
   for (const auto& name : names) {
     INFO(name);
     CHECK(slurp(into + name) == name);
@@ -161,6 +179,29 @@ TEST_CASE("the names of files, links and attributes come back byte for byte") {
     CHECK(std::filesystem::read_symlink(into + "to" + std::to_string(&name - names)).string() == name);
     CHECK(getxattr((into + "sparse").c_str(), ("user." + name).c_str(), nullptr, 0) == std::ssize(name));
   }
+}
+
+TEST_CASE("the ACLs of tar --acls are restored, and a grant without an ID is reported") {
+  constexpr const char *access = "system.posix_acl_access", *inherited = "system.posix_acl_default";
+  constexpr size_t grant_at = 12, grant_size = 8;
+  shelf s;
+  auto from = s.from + "/backup/container/rootfs/", into = s.into + "/rootfs/";
+  std::filesystem::create_directories(from + "shared");
+  spill(s.from + "/backup/index.yaml", "name: c1\n");
+  spill(from + "named", "");
+  spill(from + "shared/plain", "");
+  auto for_root = std::string{access_list}.replace(grant_at + 4, 4, 4, '\0');
+  REQUIRE(setxattr((from + "named").c_str(), access, for_root.data(), for_root.size(), 0) == 0);
+  for (const char* name : {access, inherited})
+    REQUIRE(setxattr((from + "shared").c_str(), name, access_list.data(), access_list.size(), 0) == 0);
+  auto file = file_of("");
+  run_tar({"--acls", "-C", s.from, "-c", "backup/index.yaml", "backup/container"}, file);
+  REQUIRE(s.take(file).has_value());
+  for (const char* name : {access, inherited}) CHECK(attribute_of(into + "shared", name) == access_list);
+  CHECK(attribute_of(into + "shared/plain", access).empty());
+  CHECK(attribute_of(into + "named", access) == for_root.erase(grant_at, grant_size));
+  CHECK(look_at(into + "named").st_mode == look_at(from + "named").st_mode);
+  CHECK_THAT(s.skipped, has_text("a name but no ID") && has_text("1, the first at \"rootfs/named\""));
 }
 
 TEST_CASE("an uncompressed backup that ends between two entries is refused") {

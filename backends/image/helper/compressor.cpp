@@ -19,7 +19,7 @@ constexpr uint64_t compressor_memory_max = 768 << 20; // of the helper's 1 GiB
 class no_compressor final : public compressor {
 public:
   explicit no_compressor(int fd) : fd_{fd} {}
-  outcome<void> write(std::string_view block) override { return write_all(fd_, block, "the archive"); }
+  outcome<void> write(std::string block) override { return write_all(fd_, block, "the archive"); }
   outcome<void> finish() override { return {}; }
 
 private:
@@ -145,8 +145,8 @@ public:
     TRY(out->run([=](Stream& stream) { return stream.open(arguments...); }, 0));
     return out;
   }
-  outcome<void> write(std::string_view block) override {
-    return run([bytes = std::string{block}](Stream& stream) { return stream.write(bytes); }, 4);
+  outcome<void> write(std::string block) override {
+    return run([bytes = std::move(block)](Stream& stream) { return stream.write(bytes); }, 4);
   }
   outcome<void> finish() override {
     return run([](Stream& stream) { return stream.close(); }, 0);

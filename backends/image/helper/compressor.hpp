@@ -12,11 +12,11 @@ namespace troupe::unpack {
 /// error can be reported by a later call.
 class compressor {
 public:
-  /// The size of the blocks that `write` should get. gzip finds no repetitions across them.
+  /// The least size of the blocks that `write` should get. gzip finds no repetitions across them.
   static constexpr size_t block_size = 1 << 20;
 
   virtual ~compressor() = default;
-  virtual outcome<void> write(std::string_view block) = 0;
+  virtual outcome<void> write(std::string block) = 0;
   /// Returns when everything is written.
   virtual outcome<void> finish() = 0;
 };

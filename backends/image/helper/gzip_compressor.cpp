@@ -49,10 +49,10 @@ class gzip_compressor final : public compressor {
 public:
   gzip_compressor(int fd, int level) : fd_{fd}, level_{level == 0 ? default_deflate_level : level} {}
 
-  outcome<void> write(std::string_view block) override {
+  outcome<void> write(std::string block) override {
     auto& threads = codecs().parallel;
     pending_.push_back(
-        threads.submit([plain = std::string{block}, level = level_] { return deflate_piece(plain, level); }));
+        threads.submit([plain = std::move(block), level = level_] { return deflate_piece(plain, level); }));
     return write_until(2 * threads.size());
   }
 

@@ -1,10 +1,10 @@
 #include "backends/image/helper/archive_stream.hpp"
+#include "backends/image/helper/pax_attributes.hpp"
 #include "backends/image/helper/sources.hpp"
 
 #include <archive.h>
 #include <archive_entry.h>
 #include <cerrno>
-#include <charconv>
 #include <memory>
 #include <sys/stat.h>
 
@@ -14,6 +14,7 @@ namespace {
 struct tar_input {
   archive_stream stream;
   std::exception_ptr thrown = nullptr; // it must not pass through the library
+  omissions partial_acls = {};
 };
 
 la_ssize_t read_block(archive* from, void* state, const void** out) {
@@ -75,22 +76,6 @@ entry_kind kind_of(archive_entry* e) {
 // returns its bytes. With UTF-8 it would compose accents, and two different names could become one.
 std::string_view bytes_of(const char* name) { return name ? name : ""; }
 
-// In the names of attributes, GNU tar escapes "%" and "=", and libarchive also spaces, controls and all beyond ASCII.
-// libarchive reads none of that back.
-std::string unescaped_xattr_name(std::string_view name) {
-  std::string out;
-  for (size_t at = 0; at < name.size(); ++at) {
-    auto escape = name.substr(at, 3);
-    unsigned byte = 0;
-    bool is_escape = escape.size() == 3 && escape[0] == '%' &&
-                     std::from_chars(escape.data() + 1, escape.data() + 3, byte, 16).ptr == escape.data() + 3 &&
-                     byte != 0 && (byte <= ' ' || byte > '~' || byte == '%' || byte == '=');
-    out += is_escape ? static_cast<char>(byte) : name[at];
-    if (is_escape) at += 2;
-  }
-  return out;
-}
-
 archive_entry_facts facts_of(archive_entry* e) {
   archive_entry_facts out;
   out.kind = kind_of(e);
@@ -114,12 +99,6 @@ outcome<attributes> attributes_of(archive_entry* e) {
   out.type = archive_entry_filetype(e);
   out.device = archive_entry_rdev(e);
   out.modified = {archive_entry_mtime(e), archive_entry_mtime_nsec(e)};
-  const char* name;
-  const void* value;
-  size_t size;
-  for (archive_entry_xattr_reset(e); archive_entry_xattr_next(e, &name, &value, &size) == ARCHIVE_OK;)
-    if (keeps_xattr(name))
-      out.xattrs.emplace_back(unescaped_xattr_name(name), std::string{static_cast<const char*>(value), size});
   return out;
 }
 
@@ -136,7 +115,7 @@ outcome<void> copy_data(archive* from, tree_sink& sink) {
   }
 }
 
-outcome<void> take(archive* from, archive_entry* e, entry_judge& judge) {
+outcome<void> take(archive* from, archive_entry* e, entry_judge& judge, omissions& partial_acls) {
   auto facts = facts_of(e);
   auto verdict = judge.judge(facts);
   if (!verdict) return tl::unexpected{verdict.error()};
@@ -144,6 +123,7 @@ outcome<void> take(archive* from, archive_entry* e, entry_judge& judge) {
   auto& [at, to, keeps_owner] = **verdict;
   auto attrs = attributes_of(e);
   if (!attrs) return tl::unexpected{attrs.error()};
+  if (!read_pax_attributes(e, *attrs)) partial_acls.add(at.path);
   if (!keeps_owner) own_by_daemon(at.path, *attrs);
   if (auto ok = emit(*to, facts.kind, at, *attrs, facts.size); !ok || facts.kind != entry_kind::file) return ok;
   if (to->wants_data(at.path))
@@ -164,7 +144,7 @@ outcome<void> walk_entries(tar_input& in, entry_judge& judge, tar_end end) {
       return verified ? verified : broken(verified.error().message);
     }
     if (r != ARCHIVE_OK && r != ARCHIVE_WARN) return broken(from.get());
-    if (auto ok = take(from.get(), e, judge); !ok) return ok;
+    if (auto ok = take(from.get(), e, judge, in.partial_acls); !ok) return ok;
   }
   return {};
 }
@@ -182,6 +162,7 @@ outcome<void> walk_tar(const archive_file& file, entry_judge& judge, report& to,
   tar_input in{{file, to}};
   auto walked = walk_entries(in, judge, end);
   if (in.thrown) std::rethrow_exception(in.thrown);
+  to.skipped("grants in ACLs that have a name but no ID; create the archive with tar --xattrs", in.partial_acls);
   return walked;
 }
 

@@ -1,5 +1,6 @@
 #include "backends/image/helper/tar_writer.hpp"
 
+#include "backends/image/helper/pax_attributes.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -8,6 +9,7 @@
 #include <cerrno>
 #include <sys/sysmacros.h>
 #include <unistd.h>
+#include <utility>
 
 namespace troupe::unpack {
 namespace {
@@ -15,15 +17,14 @@ namespace {
 constexpr size_t write_block_size = 256 << 10;
 constexpr off_t hole_min = 64 << 10; // bytes
 
-la_ssize_t write_block(archive* to, void* output, const void* data, size_t size) {
-  outcome<void> written;
+la_ssize_t write_block(archive* to, void* written, const void* data, size_t size) {
   try {
-    written = static_cast<compressor*>(output)->write({static_cast<const char*>(data), size});
+    static_cast<std::string*>(written)->append(static_cast<const char*>(data), size);
+    return static_cast<la_ssize_t>(size);
   } catch (const std::bad_alloc&) { // it must not pass through the library
-    written = fail(fault::too_large, "The compression exceeds the memory limit");
+    archive_set_error(to, ENOMEM, "The archive exceeds the memory limit");
+    return -1;
   }
-  if (!written) archive_set_error(to, EIO, "%s", written.error().message.c_str());
-  return written ? static_cast<la_ssize_t>(size) : -1;
 }
 
 using extent = tar_writer::extent;
@@ -97,14 +98,14 @@ tl::unexpected<error> tar_writer::failed(const std::string& path) const {
 outcome<tar_writer> tar_writer::open(int fd, const std::string& format, int level) {
   tar_writer out;
   out.output_ = TRY(open_compressor(fd, format, level));
+  out.written_ = std::make_unique<std::string>();
   out.to_.reset(archive_write_new());
   out.block_.resize(write_block_size);
   auto* to = out.to_.get();
   bool good = to && archive_write_set_format_pax_restricted(to) == ARCHIVE_OK &&
               archive_write_set_format_option(to, "pax", "xattrheader", "SCHILY") == ARCHIVE_OK;
-  if (good) good = archive_write_set_bytes_per_block(to, compressor::block_size) == ARCHIVE_OK;
-  if (good) good = archive_write_set_bytes_in_last_block(to, 1) == ARCHIVE_OK;
-  if (good) good = archive_write_open(to, out.output_.get(), nullptr, write_block, nullptr) == ARCHIVE_OK;
+  if (good) good = archive_write_set_bytes_per_block(to, 0) == ARCHIVE_OK;
+  if (good) good = archive_write_open(to, out.written_.get(), nullptr, write_block, nullptr) == ARCHIVE_OK;
   if (!good) return out.failed("the archive");
   return out;
 }
@@ -114,10 +115,9 @@ outcome<void> tar_writer::add(const packed_entry& entry, int content) {
   if (!e) return fail(fault::too_large, "Not enough memory to pack");
   describe(e.get(), entry, content);
   const off_t size = content >= 0 ? entry.facts.st_size : 0;
-  auto extents = extents_of(content, size);
+  auto extents = size < hole_min ? std::vector<extent>{{0, size}} : extents_of(content, size);
   add_extents(e.get(), extents, size);
-  auto r = archive_write_header(to_.get(), e.get());
-  if (r != ARCHIVE_OK && r != ARCHIVE_WARN) return failed(entry.path); // a warning: the name is no UTF-8
+  TRY(write_header(e.get(), entry));
   off_t at = 0;
   for (auto& part : extents) {
     auto done =
@@ -125,7 +125,28 @@ outcome<void> tar_writer::add(const packed_entry& entry, int content) {
     if (!done) return done;
     at = part.end;
   }
-  return write_zeros({at, size}, entry.path);
+  TRY(write_zeros({at, size}, entry.path));
+  return archive_write_finish_entry(to_.get()) == ARCHIVE_OK ? pass_on_full_block() : failed(entry.path);
+}
+
+outcome<void> tar_writer::write_header(archive_entry* header, const packed_entry& entry) {
+  const size_t begin = written_->size();
+  auto r = archive_write_header(to_.get(), header);
+  if (r != ARCHIVE_OK && r != ARCHIVE_WARN) return failed(entry.path); // a warning: the name is no UTF-8
+  if (!entry.xattrs.empty())
+    written_->replace(begin, std::string::npos, with_plain_attribute_names(std::string_view{*written_}.substr(begin)));
+  return {};
+}
+
+outcome<void> tar_writer::write_data(const char* data, size_t size, const std::string& path) {
+  return archive_write_data(to_.get(), data, size) < 0 ? failed(path) : pass_on_full_block();
+}
+
+outcome<void> tar_writer::pass_on_full_block() {
+  if (written_->size() < compressor::block_size) return {};
+  TRY(output_->write(std::exchange(*written_, {})));
+  written_->reserve(compressor::block_size + 2 * write_block_size);
+  return {};
 }
 
 outcome<void> tar_writer::write_content(int from, extent part, const std::string& path) {
@@ -135,7 +156,7 @@ outcome<void> tar_writer::write_content(int from, extent part, const std::string
     if (got < 0 && errno == EINTR) continue;
     if (got < 0) return fail_errno(errno, "Cannot read \"" + path.substr(0, 200) + "\"");
     if (got == 0) return write_zeros(part, path); // it became shorter: the archive has promised so much
-    if (archive_write_data(to_.get(), block_.data(), static_cast<size_t>(got)) < 0) return failed(path);
+    TRY(write_data(block_.data(), static_cast<size_t>(got), path));
     part.begin += got;
   }
   return {};
@@ -146,7 +167,7 @@ outcome<void> tar_writer::write_zeros(extent part, const std::string& path) {
   static constexpr char zeros[write_block_size] = {};
   while (part.begin < part.end) {
     auto size = std::min(static_cast<size_t>(part.end - part.begin), sizeof zeros);
-    if (archive_write_data(to_.get(), zeros, size) < 0) return failed(path);
+    TRY(write_data(zeros, size, path));
     part.begin += static_cast<off_t>(size);
   }
   return {};
@@ -154,6 +175,7 @@ outcome<void> tar_writer::write_zeros(extent part, const std::string& path) {
 
 outcome<void> tar_writer::finish() {
   if (archive_write_close(to_.get()) != ARCHIVE_OK) return failed("the archive");
+  TRY(output_->write(std::move(*written_)));
   return output_->finish();
 }
 

@@ -40,7 +40,12 @@ private:
   outcome<void> write_zeros(extent part, const std::string& path);
   tl::unexpected<error> failed(const std::string& path) const;
 
+  outcome<void> write_header(archive_entry* header, const packed_entry& entry);
+  outcome<void> write_data(const char* data, size_t size, const std::string& path);
+  outcome<void> pass_on_full_block();
+
   std::unique_ptr<compressor> output_;
+  std::unique_ptr<std::string> written_; // by libarchive, and not passed on yet
   std::unique_ptr<archive, closer> to_;
   std::vector<char> block_;
 };
