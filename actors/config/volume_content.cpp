@@ -64,23 +64,25 @@ outcome<void> check_seen_volumes(const principal& who, std::string_view project,
   for (auto& [name, device] : after) {
     if (!is_custom_disk(device)) continue;
     auto pool = get(device, "pool"), source = get(device, "source");
+    // Another path in the same volume counts as new.
     auto is_it = [&](auto& had) {
       return is_custom_disk(had.second) && get(had.second, "pool") == pool && get(had.second, "source") == source;
     };
     if (std::any_of(before.begin(), before.end(), is_it)) continue;
-    entity volume{"storage_volume", std::string{project}, std::string{pool} + "/custom/" + std::string{source}};
-    if (!who.may("can_view", volume)) return tl::unexpected{no_such_volume(name, pool, source)};
+    auto volume = volume_of_disk(std::string{project}, device);
+    if (!who.may("can_view", volume_entity(volume.project, volume)))
+      return tl::unexpected{no_such_volume(name, pool, volume.name)};
   }
   return {};
 }
 
 outcome<void> check_volume_of(const snapshot& from, const project_facts& in, schema::InstanceType type,
                               const std::string& name, const config_map& device) {
-  auto pool = get(device, "pool"), source = get(device, "source");
   if (!is_custom_disk(device)) return {};
   auto whose = "Device \"" + name + "\": ";
-  auto volume = find_volume(from, {in.home_of(feature::volumes), std::string{pool}, std::string{source}});
-  if (!volume) return tl::unexpected{no_such_volume(name, pool, source)};
+  auto where = volume_of_disk(in.home_of(feature::volumes), device);
+  auto volume = find_volume(from, where);
+  if (!volume) return tl::unexpected{no_such_volume(name, where.pool, where.name)};
   if (auto free = check_not_server_volume(*volume); !free) return fail(fault::invalid, whose + free.error().message);
   auto content = content_of(*volume);
   bool has_path = !get(device, "path").empty();

@@ -25,11 +25,11 @@ std::string usual_pool(const snapshot& records, const project_facts& in) {
 }
 
 bool is_here(const snapshot& records, const project_facts& in, const config_map& device) {
-  auto network = get(device, "network"), pool = get(device, "pool"), source = get(device, "source");
+  auto network = get(device, "network"), pool = get(device, "pool");
   if (get(device, "type") == "nic" && !network.empty())
     return records.get(table::networks, in_project(in.home_of(feature::networks), network)).has_value();
   if (get(device, "type") != "disk" || pool.empty() || is_root(device)) return true;
-  return find_volume(records, {in.home_of(feature::volumes), std::string{pool}, std::string{source}}).has_value();
+  return find_volume(records, volume_of_disk(in.home_of(feature::volumes), device)).has_value();
 }
 
 } // namespace

@@ -23,7 +23,7 @@ outcome<std::string> dataset_of_disk(const services& with, const std::string& pr
   auto driver = await_driver(with, pool);
   if (!driver || !(*driver)->traits().mounts) return {}; // a required disk has failed the start already
   if (is_root(disk)) return (*driver)->delegate_volume({"containers", key});
-  volume_place place{home_of(with.db.read(), project, feature::volumes), pool, std::string{get(disk, "source")}};
+  auto place = volume_of_disk(with.db.read(), project, disk);
   auto record = find_volume(with.db.read(), place);
   if (!record || content_of(*record) != "filesystem") return {};
   auto dataset = TRY((*driver)->delegate_volume(volume_named(place.volume("filesystem"))));

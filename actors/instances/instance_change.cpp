@@ -40,7 +40,7 @@ std::vector<std::string> disks_without_volume(const snapshot& records, const ins
   std::vector<std::string> out;
   for (const auto& [name, disk] : wanted.devices)
     if (is_custom_disk(disk) && among.contains(name) && among.at(name) == disk &&
-        !find_volume(records, {home, std::string{get(disk, "pool")}, std::string{get(disk, "source")}}))
+        !find_volume(records, volume_of_disk(home, disk)))
       out.push_back(name);
   return out;
 }

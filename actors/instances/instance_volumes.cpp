@@ -99,10 +99,6 @@ outcome<disk_volume> lend(const services& with, const volume_place& place, const
   return out;
 }
 
-volume_place place_of(const std::string& home, const config_map& device) {
-  return {home, std::string{get(device, "pool")}, std::string{get(device, "source")}};
-}
-
 // An automatic start waits and is repeated only after fault::unavailable.
 fault fault_of_disk(const services& with, const config_map& device, const error& why) {
   if (!with.pools->is_available(get(device, "pool"))) return fault::unavailable;
@@ -143,7 +139,7 @@ outcome<void> lend_disks(const services& with, const std::string& home, const de
   outcome<void> first;
   for (auto& [name, device] : devices) {
     if (!is_attached_by_daemon(device) || into.find(device)) continue;
-    auto lent = lend(with, place_of(home, device), device, user);
+    auto lent = lend(with, volume_of_disk(home, device), device, user);
     if (lent)
       into.disks.emplace(instance_volumes::key_of(device), std::move(*lent));
     else if (first && is_required(device))
@@ -207,7 +203,7 @@ void borrow_again(const instance_ptr& me) {
         [&with = me->with, id = me->id(), project = me->project, result, disks]() mutable -> outcome<reacquired> {
           auto home = home_of(with.db.read(), project, feature::volumes);
           for (auto& [name, device] : disks) {
-            if (auto volume = lend(with, place_of(home, device), device, nullptr))
+            if (auto volume = lend(with, volume_of_disk(home, device), device, nullptr))
               result.volumes.disks.emplace(instance_volumes::key_of(device), std::move(*volume));
             else
               note_missing(result, id, volume.error());

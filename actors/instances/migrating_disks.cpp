@@ -19,11 +19,6 @@ namespace {
 
 constexpr uint32_t live_disks_format = 14;
 
-volume_place place_of_disk(const snapshot& records, std::string_view project, const config_map& disk) {
-  return {home_of(records, project, feature::volumes), std::string{get(disk, "pool")},
-          std::string{get(disk, "source")}};
-}
-
 bool is_written_by_guest(const config_map& disk, const std::optional<volume_record>& volume) {
   return !is_true(get(disk, "readonly")) && !(volume && content_of(*volume) == "iso");
 }
@@ -63,7 +58,7 @@ outcome<migrating_disks> disks_for_member(const snapshot& records, schema::Insta
     if (!all_members_have_format(records, live_disks_format))
       return it.unsupported("the live migration of a VM with more disks needs a newer release on all cluster members");
     if (is_custom_disk(device) && !is_read_on_all_members(records, effective.project, device))
-      out[name] = TRY(it.named(movable_volume(records, place_of_disk(records, effective.project, device))));
+      out[name] = TRY(it.named(movable_volume(records, volume_of_disk(records, effective.project, device))));
   }
   return out;
 }
@@ -128,7 +123,7 @@ outcome<std::vector<std::string>> disks_to_create(const snapshot& records, const
   auto effective = expand(records, wanted.project, wanted.profiles, wanted.config, wanted.devices);
   for (auto& [name, device] : effective.devices) {
     if (!is_custom_disk(device) || is_folder(device)) continue;
-    auto where = place_of_disk(records, wanted.project, device);
+    auto where = volume_of_disk(records, wanted.project, device);
     auto volume = find_volume(records, where);
     device_ref it{name, device};
     if (volume && is_written_by_guest(device, *volume))
@@ -147,7 +142,7 @@ outcome<std::vector<std::string>> disks_to_create(const snapshot& records, const
 void add_created_disks(saga& plan, const admitted_instance& it) {
   for (auto& name : it.arriving_disks) {
     auto& device = it.effective.devices.at(name);
-    add_disk_step(plan, receive_described_volume(place_of_disk(it.records, it.project.name, device)), name,
+    add_disk_step(plan, receive_described_volume(volume_of_disk(it.records, it.project.name, device)), name,
                   is_written_by_guest(device, std::nullopt));
   }
 }

@@ -1,6 +1,7 @@
 #include "actors/jobs/backups.hpp"
 #include "actors/jobs/tenant_backups.hpp"
 #include "backends/backup/stored_files.hpp"
+#include "messages/disk_source.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -29,7 +30,7 @@ outcome<stored_index> index_of_attached(job_run& run, const stored_index& instan
   for (const auto& one : TRY(in_repository(run, list_backups)))
     if (!one.of.set.empty() && one.of.set == instance.word("set") && one.of.id == instance.volume_ids()[name])
       return read_stored_index(run, one.id);
-  return fail(fault::not_found, "The path is in the volume " + disk["pool"] + '/' + disk["source"] +
+  return fail(fault::not_found, "The path is in the volume " + disk["pool"] + '/' + disk_source_of(disk).volume +
                                     ", which was not stored with this backup; name that volume");
 }
 

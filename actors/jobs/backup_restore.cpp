@@ -217,7 +217,7 @@ private:
     }
     for (auto& [name, disk] : devices)
       if (!volumes_.contains(instance.volume_ids()[name]))
-        run_.report({"Storage volume " + disk["pool"] + '/' + disk["source"], "warning", "",
+        run_.report({"Storage volume " + disk["pool"] + '/' + disk_source_of(disk).volume, "warning", "",
                      "It is not restored, because it was shared or not selected"});
     return {};
   }
@@ -234,7 +234,7 @@ private:
     if (is_restored || is_same) {
       place = is_restored ? volumes_.at(id)
                           : place_of(*load<schema::VolumeSpec>(records, original->first, original->second));
-      override_keys(disk, {{"pool", place.pool}, {"source", place.name}});
+      set_volume_of_disk(disk, place);
     }
     return is_restored || (!to.is_copy && (is_same || id.empty())) || (!is_same && check_volume_unused(records, place));
   }

@@ -120,7 +120,7 @@ private:
       if (device["type"] == "nic" && device.contains("name")) settings.devices[name]["name"] = device["name"];
       if (!found.volumes.contains(name)) continue;
       auto copy = TRY(volume(found.volumes[name]));
-      std::tie(device["pool"], device["source"]) = std::tie(copy.pool, copy.name);
+      set_volume_of_disk(device, copy);
       settings.devices[name] = device;
     }
     TRY(check_space_for_test(run_, {table::instances, key}));

@@ -85,12 +85,6 @@ std::vector<record_key> backup_selection::all() const {
   return out;
 }
 
-volume_place volume_of_disk(const snapshot& records, std::string_view project, const config_map& disk) {
-  auto source = get(disk, "source");
-  return {home_of(records, project, feature::volumes), std::string{get(disk, "pool")},
-          std::string{source.substr(0, source.find('/'))}};
-}
-
 bool is_verification(schema::InstanceSpec::Reader instance) {
   auto project = view(instance.getProject());
   return (project.starts_with(drill_prefix) ||

@@ -31,9 +31,6 @@ struct backup_selection {
 /// What a backup job stores on this server or member.
 backup_selection select_for_backup(const snapshot& records, const job_record& job);
 
-/// The custom volume that a disk of an instance in that project names.
-volume_place volume_of_disk(const snapshot& records, std::string_view project, const config_map& disk);
-
 /// The copies of a drill are in a project with this prefix.
 inline constexpr const char* drill_prefix = "drill-";
 inline bool is_in_drill(std::string_view project, const config_map& config) {

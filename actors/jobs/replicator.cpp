@@ -302,7 +302,7 @@ std::vector<replicated_volume> replicator::volumes_of(const source_instance& of)
   std::vector<replicated_volume> out;
   for (auto& entry : of.expanded_devices()) {
     if (!is_custom_disk(entry.second) || source_.is_own_cluster()) continue;
-    std::string from{get(entry.second, "pool")}, name{split(get(entry.second, "source"), '/').front()};
+    std::string from{get(entry.second, "pool")}, name{disk_source_of(entry.second).volume};
     auto pool = run_.setting("pool").empty() ? from : run_.setting("pool");
     auto path = "/1.0/storage-pools/" + percent_encoded(from) + "/volumes/custom/" + percent_encoded(name);
     out.push_back({from, in_url(of.project, path), place_of(run_.with.db.read(), *run_.head_in(of.project), pool, name),

@@ -114,8 +114,7 @@ outcome<void> check_volumes_at(const snapshot& records, std::string_view project
                                std::string_view location, const std::set<std::string>& coming) {
   for (auto& [name, device] : devices) {
     if (get(device, "type") != "disk" || get(device, "pool").empty() || is_root(device)) continue;
-    volume_place place{home_of(records, project, feature::volumes), std::string{get(device, "pool")},
-                       std::string{get(device, "source")}};
+    auto place = volume_of_disk(records, project, device);
     if (coming.contains(place.key()) || is_concurrent_pool(records, place.pool)) continue;
     auto volume = records.get(table::custom_volumes, place.key());
     if (auto there = volume ? location_in(table::custom_volumes, *volume) : std::string{location};

@@ -3,6 +3,7 @@
 #include "actors/records/network_records.hpp"
 #include "actors/records/placement_groups.hpp"
 #include "actors/records/resource_tables.hpp"
+#include "messages/disk_source.hpp"
 #include "net/acl/acl.hpp"
 #include "net/cidr.hpp"
 #include "runtime/base/text.hpp"
@@ -40,7 +41,7 @@ private:
     std::string pool{get(device, "pool")};
     if (pool.empty()) return;
     name(table::pools, pool);
-    if (!is_root(device)) name(table::custom_volumes, pool + '/' + std::string{get(device, "source")});
+    if (!is_root(device)) name(table::custom_volumes, pool + '/' + disk_source_of(device).volume);
   }
 
   void nic(const config_map& device) {

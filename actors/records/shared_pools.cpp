@@ -103,9 +103,7 @@ outcome<void> check_new_writers(const snapshot& records, std::string_view projec
 }
 
 std::string volume_key_of(const snapshot& records, std::string_view project, const config_map& device) {
-  return volume_place{home_of(records, project, feature::volumes), std::string{get(device, "pool")},
-                      std::string{get(device, "source")}}
-      .key();
+  return volume_of_disk(records, project, device).key();
 }
 
 volumes_by_key following_volumes(const snapshot& records, std::string_view project, std::string_view instance,

@@ -55,9 +55,22 @@ bool is_custom_disk(const config_map& device) {
   return get(device, "type") == "disk" && get(device, "path") != "/" && !get(device, "pool").empty();
 }
 
+volume_place volume_of_disk(const std::string& home, const config_map& disk) {
+  return {home, std::string{get(disk, "pool")}, disk_source_of(disk).volume};
+}
+
+volume_place volume_of_disk(const snapshot& records, std::string_view project, const config_map& disk) {
+  return volume_of_disk(home_of(records, project, feature::volumes), disk);
+}
+
+void set_volume_of_disk(config_map& disk, const volume_place& to) {
+  disk["pool"] = to.pool;
+  disk["source"] = to.name + disk_source_of(disk).path;
+}
+
 bool is_disk_of(const snapshot& records, std::string_view project, const config_map& device,
                 const volume_place& where) {
-  return is_custom_disk(device) && get(device, "pool") == where.pool && get(device, "source") == where.name &&
+  return is_custom_disk(device) && get(device, "pool") == where.pool && disk_source_of(device).volume == where.name &&
          home_of(records, project, feature::volumes) == where.project;
 }
 

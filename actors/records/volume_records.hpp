@@ -2,6 +2,7 @@
 
 #include "actors/records/records.hpp"
 #include "backends/storage/pool_content.hpp"
+#include "messages/disk_source.hpp"
 #include "messages/rights.hpp"
 
 #include <map>
@@ -57,6 +58,12 @@ outcome<void> check_not_server_volume(const volume_record& record);
 
 /// Whether the device is a disk that names a custom volume.
 bool is_custom_disk(const config_map& device);
+/// The volume of such a disk, among the volumes of the project `home`.
+volume_place volume_of_disk(const std::string& home, const config_map& disk);
+/// The same for a disk of an instance or a profile in that project.
+volume_place volume_of_disk(const snapshot& records, std::string_view project, const config_map& disk);
+/// Points the disk to another volume, and keeps its path in the volume.
+void set_volume_of_disk(config_map& disk, const volume_place& to);
 /// Whether a device of an instance or a profile of that project is this volume.
 bool is_disk_of(const snapshot& records, std::string_view project, const config_map& device, const volume_place& where);
 

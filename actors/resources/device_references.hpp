@@ -14,10 +14,7 @@ inline void add_device_references(const snapshot& records, std::string_view proj
     auto pool = get(device, "pool"), network = get(device, "network"), parent = get(device, "parent");
     if (get(device, "type") == "disk" && !pool.empty()) {
       out.both(table::pools, std::string{pool});
-      if (get(device, "path") != "/")
-        out.both(table::custom_volumes, volume_place{home_of(records, project, feature::volumes), std::string{pool},
-                                                     std::string{get(device, "source")}}
-                                            .key());
+      if (get(device, "path") != "/") out.both(table::custom_volumes, volume_of_disk(records, project, device).key());
     }
     if (get(device, "type") != "nic") continue;
     if (!network.empty()) out.both(table::networks, in_project(home_of(records, project, feature::networks), network));

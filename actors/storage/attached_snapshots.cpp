@@ -19,8 +19,7 @@ std::map<std::string, volume_record> attached_volumes(const snapshot& records, c
   std::map<std::string, volume_record> out;
   for (auto& [name, device] : effective.devices) {
     if (!is_custom_disk(device)) continue;
-    volume_place where{home, std::string{get(device, "pool")}, std::string{get(device, "source")}};
-    if (auto record = find_volume(records, where)) out.emplace(name, *record);
+    if (auto record = find_volume(records, volume_of_disk(home, device))) out.emplace(name, *record);
   }
   return out;
 }

@@ -216,8 +216,7 @@ config_map ids_of_disks(const snapshot& records, std::string_view project, const
   config_map out;
   for (const auto& [name, device] : devices) {
     if (!is_custom_disk(device)) continue;
-    volume_place where{home_of(records, project, feature::volumes), std::string{get(device, "pool")},
-                       std::string{get(device, "source")}};
+    auto where = volume_of_disk(records, project, device);
     if (auto id = id_of_record(records, {table::custom_volumes, where.key()}).id; !id.empty()) out[name] = id;
   }
   return out;

@@ -49,8 +49,7 @@ struct volume_move {
     bool any = false;
     for (auto& [name, device] : devices) {
       if (!is_disk_of(records, project, device, from)) continue;
-      device["pool"] = to.pool;
-      device["source"] = to.name;
+      set_volume_of_disk(device, to);
       any = true;
     }
     return any;

@@ -1,6 +1,7 @@
 #include "cli/migrate/target_instance.hpp"
 
 #include "cli/base/fields.hpp"
+#include "messages/disk_source.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
 
@@ -170,7 +171,7 @@ outcome<void> target_instance::complete(const migration_source& from) const {
   for (size_t i = 1; i < from.disks.size(); ++i) {
     auto& device = instance["expanded_devices"][disks[i]];
     auto volume = "/1.0/storage-pools/" + percent_encoded(text_of(device, "pool")) + "/volumes/custom/" +
-                  percent_encoded(text_of(device, "source"));
+                  percent_encoded(parse_disk_source(text_of(device, "source")).volume);
     TRY(on.at.change("PATCH", on.url(volume), {{"config", {{source_key, ""}}}}));
   }
   return on.at

@@ -94,8 +94,7 @@ outcome<outgoing> gather_attached(const services& with, const sending& vm, const
   auto device = devices.find(name);
   if (device == devices.end() || !is_custom_disk(device->second))
     return fail(fault::invalid, "The other server expects a custom volume that the VM does not have");
-  volume_place where{home_of(with.db.read(), vm.project, feature::volumes), std::string{get(device->second, "pool")},
-                     std::string{get(device->second, "source")}};
+  auto where = volume_of_disk(with.db.read(), vm.project, device->second);
   if (!may_read(vm.who, volume_entity(vm.project, where)))
     return fail(fault::forbidden, "Device \"" + name + "\": sending its volume requires permission to read it");
   return gather_custom(with, {.project = where.project, .name = where.name, .with_snapshots = true, .pool = where.pool},

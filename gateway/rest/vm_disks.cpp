@@ -24,7 +24,7 @@ outcome<root_mount> writable_disk(const rest_request& from, const located_root& 
   if (get(config, "type") != "disk" || is_true(get(config, "readonly"))) return refusal;
   if (get(config, "path") == "/") return root.root;
   if (!is_custom_disk(config)) return refusal;
-  auto place = place_of(records, *from.head, std::string{get(config, "pool")}, std::string{get(config, "source")});
+  auto place = volume_of_disk(records, from.head->project, config);
   auto volume = find_volume(records, place);
   if (!volume || content_of(*volume) != "block") return refusal;
   return TRY(await_driver(from.with(), place.pool))->use(volume_named(place.volume("block")));
