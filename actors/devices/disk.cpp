@@ -4,6 +4,8 @@
 #include "actors/records/project_homes.hpp"
 #include "backends/instance/file_systems.hpp"
 #include "backends/storage/ceph/ceph_driver.hpp"
+#include "backends/storage/volume_directories.hpp"
+#include "messages/disk_source.hpp"
 #include "net/names.hpp"
 #include "runtime/base/size.hpp"
 #include "runtime/base/text.hpp"
@@ -30,6 +32,14 @@ constexpr config_key disk_options[] = {
     {"boot.priority", forms::whole, "", "VMs: the disk with the highest priority boots first"},
     {"ceph.cluster_name", ceph_name, "ceph", "The cluster of a Ceph source, whose settings are in /etc/ceph/NAME.conf"},
     {"ceph.user_name", ceph_name, "admin", "The user for a Ceph source, without \"client.\""},
+    {"initial.copy", forms::boolean, "false",
+     "Application containers: fill an empty volume with the image's files at this path", {.when = applies::in_place}},
+    {"initial.gid", forms::owner_id, "0", "Group of the directories that are created for a source VOLUME/PATH",
+     {.when = applies::in_place}},
+    {"initial.mode", forms::mode, initial_directory_mode,
+     "Mode of the directories that are created for a source VOLUME/PATH", {.when = applies::in_place}},
+    {"initial.uid", forms::owner_id, "0", "Owner of the directories that are created for a source VOLUME/PATH",
+     {.when = applies::in_place}},
     {"initial.*", forms::text, "", "Root disk only: settings of the root volume, applied when it is created",
      {.when = applies::in_place}},
     {"io.bus", forms::text, "virtio-scsi",
@@ -55,7 +65,7 @@ constexpr config_key disk_options[] = {
     {"size.state", forms::size, "", "No effect: the volume of a VM grows to hold its saved state", {.when = applies::in_place}},
     {"source", forms::text, "",
      "Absolute path on the host (a directory, a file, or a block device whose file system is mounted), tmpfs:, "
-     "ceph:POOL/IMAGE, cephfs:FILE_SYSTEM/PATH, or with a pool the name of a custom volume; for VMs also "
+     "ceph:POOL/IMAGE, cephfs:FILE_SYSTEM/PATH, or with a pool a custom VOLUME or VOLUME/PATH; for VMs also "
      "cloud-init:config or agent:config"},
     {"source.snapshot", forms::text, "", "Snapshot to attach", {.refused = vm_option}},
     {"source.type", forms::text, "", "Kind of volume", {.refused = "custom volumes are the only kind"}},
@@ -78,6 +88,31 @@ outcome<void> check_root_disk(const device_ref& it) {
   for (auto option : {"readonly", "recursive", "shift"}) // they may be set to false
     if (it.is(option)) return it.unsupported("the root disk has no option \"" + std::string{option} + '"');
   return {};
+}
+
+// Empty unless the source is VOLUME/PATH.
+std::string path_in_volume(const device_ref& it) { return it.has("pool") ? disk_source_of(it.config).path : ""; }
+
+outcome<void> check_initial_options(const device_ref& it) {
+  bool root = it.get("path") == "/";
+  if (root || !it.has("pool") || !it.has("path"))
+    TRY(it.forbid({"initial.copy"}, "is for a custom volume with a \"path\""));
+  if (path_in_volume(it).empty())
+    TRY(it.forbid({"initial.uid", "initial.gid", "initial.mode"}, "is for a source VOLUME/PATH"));
+  for (const auto& [option, value] : it.config)
+    if (!root && option.starts_with("initial.") &&
+        !has_word("initial.copy initial.uid initial.gid initial.mode", option))
+      TRY(it.forbid({option}, "is for the root disk only"));
+  return {};
+}
+
+outcome<void> check_volume_disk(const device_ref& it) {
+  auto source = disk_source_of(it.config);
+  TRY(it.named(check_plain_name("Storage volume", source.volume)));
+  if (!source.path.empty() && !is_well_formed(forms::path, source.path))
+    return it.bad("\"source\" must be VOLUME or VOLUME/PATH, without \"..\"");
+  if (!source.path.empty() && !it.has("path")) return it.bad("\"path\" is required for a source VOLUME/PATH");
+  return it.forbid({"size", "shift", "recursive"}, "cannot be set for a custom volume");
 }
 
 outcome<void> check_ceph_disk(const device_ref& it) {
@@ -135,6 +170,10 @@ mount_plan mount_of(const host_device& it) {
   mount_plan plan{.device = it.name, .source = source_of(it), .path = path_inside(it.config)};
   if (!volume) plan.beneath = allowed_directory(plan.source, rules);
   if (!plan.beneath.empty()) plan.user = ids_of_owner(rules);
+  if (auto below = path_in_volume(it); !below.empty()) {
+    plan.beneath = plan.source; // a guest can replace any part of the path with a symbolic link
+    plan.source += below;
+  }
   if (auto size = parse_size(it.get("size")); tmpfs && size) plan.options = std::to_string(*size);
   // The host's kernel parses a file system that it mounts, so restricted projects get none.
   if (!tmpfs && !volume && !is_true(project_value_of(rules, "restricted"))) plan.options = mounts_file_systems;
@@ -148,6 +187,13 @@ mount_plan mount_of(const host_device& it) {
   plan.required = is_required(it.config);
   plan.threads = it.number("io.threads");
   return plan;
+}
+
+outcome<void> create_missing_source(const host_device& it) {
+  const auto* volume = it.change.places.volumes.find(it.config);
+  auto below = path_in_volume(it);
+  if (volume == nullptr || below.empty()) return {};
+  return it.named(create_in_volume(volume->where, below, initial_owner_in(it.config)));
 }
 
 // `Plan` is a drive_plan or a disk_limit.
@@ -183,17 +229,13 @@ public:
       TRY(it.forbid({"raw.mount.options"}, "is for a source that is a block device"));
     if (!is_ceph_disk(it.config))
       TRY(it.forbid({"ceph.cluster_name", "ceph.user_name"}, "is for a source ceph: or cephfs:"));
+    TRY(check_initial_options(it));
     if (path == "/") return check_root_disk(it);
-    for (auto& [option, value] : it.config)
-      if (option.starts_with("initial.")) TRY(it.forbid({option}, "is for the root disk only"));
     if (!path.empty() && path.find_first_not_of("/.") == path.npos)
       return it.bad("the path of a root disk must be \"/\"");
     if (!path.empty() && !is_well_formed(forms::path, path_inside(it.config)))
       return it.bad("\"path\" must be a path in the instance, without \"..\"");
-    if (it.has("pool")) {
-      TRY(it.named(check_plain_name("Storage volume", source)));
-      return it.forbid({"size", "shift", "recursive"}, "cannot be set for a custom volume");
-    }
+    if (it.has("pool")) return check_volume_disk(it);
     if (source.empty()) return it.bad("a disk needs a \"source\"");
     if (is_built_in_drive(it.config)) return it.forbid({"path"}, "cannot be set with source " + std::string{source});
     if (is_ceph_source(source)) return check_ceph_disk(it);
@@ -234,6 +276,7 @@ public:
   }
 
   outcome<void> add_to(const host_device& it, boot_plan& plan) const override {
+    TRY(create_missing_source(it));
     if (is_folder(it.config)) plan.mounts.push_back(mount_of(it));
     if (is_drive(it) && needs_attaching(it)) plan.drives.push_back(drive_of(it));
     if (auto limit = io_limit(it); limit && !it.change.is_vm()) plan.disk_limits.push_back(std::move(*limit));
@@ -242,6 +285,7 @@ public:
 
   outcome<void> plug(const host_device& it) const override {
     if (is_root(it.config)) return {};
+    TRY(create_missing_source(it));
     if (!is_drive(it)) return it.driver().plug(it.change.who, mount_of(it));
     return needs_attaching(it) ? it.driver().plug(it.change.who, drive_of(it)) : outcome<void>{};
   }

@@ -27,7 +27,8 @@ outcome<std::string> dataset_of_disk(const services& with, const std::string& pr
   auto record = find_volume(with.db.read(), place);
   if (!record || content_of(*record) != "filesystem") return {};
   auto dataset = TRY((*driver)->delegate_volume(volume_named(place.volume("filesystem"))));
-  return is_true(get(disk, "readonly")) ? "" : dataset;
+  // The dataset would let the container write, and reach all of the volume.
+  return is_true(get(disk, "readonly")) || !disk_source_of(disk).path.empty() ? "" : dataset;
 }
 
 outcome<void> add_zfs_device(boot_plan& plan) {

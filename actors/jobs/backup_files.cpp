@@ -49,6 +49,7 @@ outcome<found_in_backup> find_in_backup(job_run& run, const stored_index& whole,
   std::string root = index.type == "server"   ? "/backup"
                      : index.type == "custom" ? "/backup/volume"
                                               : "/backup/container/rootfs";
+  root += normal_guest_path(disk_source_of(devices[disk]).path);
   auto at = index.disk_bytes() > 0 ? stored_path{index.id, partition + (path.empty() ? "/" : path), true}
                                    : stored_path{index.id, root + path};
   auto entries = in_repository(run, list_in_backup, at);

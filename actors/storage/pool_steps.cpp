@@ -4,6 +4,7 @@
 #include "actors/storage/trash_room.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "backends/storage/concurrent_volumes.hpp"
+#include "backends/storage/volume_directories.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
 
@@ -44,7 +45,12 @@ uint64_t default_size(const volume_work& at, const saga_step& step) {
 // A later step creates it, and this one is in the plan for its undo.
 outcome<void> create_volume_in(const volume_work& at, const saga_step& step) {
   if (is_true(get(step.args, "deferred"))) return {};
-  return make_limited(at, step, [&](auto& volume, auto& request) { return at.driver.create_volume(volume, request); });
+  auto create = [&](auto& volume, auto& request) { return at.driver.create_volume(volume, request); };
+  TRY(make_limited(at, step, create));
+  auto initial = initial_owner_in(step.args);
+  if (initial.empty()) return {};
+  auto mounted = TRY(at.driver.use(volume_in(step)));
+  return set_initial_owner(mounted, initial);
 }
 
 outcome<void> clone_volume_in(const volume_work& at, const saga_step& step) {

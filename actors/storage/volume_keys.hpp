@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/config/value_forms.hpp"
+#include "backends/storage/volume_directories.hpp"
 
 namespace troupe {
 
@@ -8,6 +9,9 @@ namespace troupe {
 inline constexpr config_key volume_key_rows[] = {
     {"backups.exclude", forms::path_patterns, "", "Paths of a file system volume that backup jobs omit"},
     {"block.*", forms::text, "", "", {.refused = "only ceph, lvm and zfs pools put file systems on block devices"}},
+    {"initial.gid", forms::owner_id, "0", "Group of the top directory of a new, empty file system volume"},
+    {"initial.mode", forms::mode, initial_directory_mode, "Mode of the top directory of a new, empty file system volume"},
+    {"initial.uid", forms::owner_id, "0", "Owner of the top directory of a new, empty file system volume"},
     {"security.protection.delete", forms::boolean, "false", "Whether to refuse the deletion of the volume"},
     {"security.shared", forms::boolean, "false", "Whether several running VMs may use the volume (block volumes only)"},
     {"security.shifted", forms::boolean, "false",

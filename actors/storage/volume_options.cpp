@@ -64,7 +64,7 @@ void add_pool_defaults(const snapshot& records, const std::string& pool, std::st
   if (content == "iso" || (!is_disk(content) && !record->read(check_quotas))) defaults.erase("size");
   if (is_disk(content))
     std::erase_if(defaults, [](auto& each) {
-      return matches_key("block.* zfs.block_mode security.shifted security.unmapped", each.first);
+      return matches_key("block.* initial.* zfs.block_mode security.shifted security.unmapped", each.first);
     });
   config.merge(defaults);
 }

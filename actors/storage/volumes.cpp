@@ -16,6 +16,7 @@
 #include "actors/storage/volume_snapshots.hpp"
 #include "actors/storage/volume_transfer.hpp"
 #include "backends/storage/pool_quotas.hpp"
+#include "backends/storage/volume_directories.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
 
@@ -60,6 +61,7 @@ outcome<beginning> begin_volume(const snapshot& records, const create_volume& re
     // Terraform fails on a key that it has not sent. A project's limit needs it.
     if (request.restores || limits_disks(find_project(records, where.project), where.pool)) config = sized;
     config_map args{{"pool", where.pool}, {"volume", where.volume(*content)}, {"size", sized["size"]}};
+    if (!request.restores) args.merge(initial_owner_in(config));
     return beginning{{"volume.create", std::move(args)}, *content};
   }
   if (type != "copy") return fail(fault::invalid, "Unknown source type: " + std::string{type});
@@ -88,6 +90,8 @@ outcome<void> check_volume_config(const snapshot& records, const std::string& po
   TRY(check_volume_keys(records, pool, config));
   if (is_true(get(config, "security.shifted")) && is_true(get(config, "security.unmapped")))
     return fail(fault::invalid, "security.unmapped and security.shifted are mutually exclusive");
+  if (is_disk(content) && !initial_owner_in(config).empty())
+    return fail(fault::invalid, "initial.uid, initial.gid and initial.mode are for file system volumes only");
   if (content != "block" && !get(config, "security.shared").empty())
     return fail(fault::invalid, "\"security.shared\" is for block volumes only; all others are shared anyway");
   return {};

@@ -10,6 +10,7 @@
 #include "cli/resources/verbs.hpp"
 #include "cli/resources/volume.hpp"
 #include "cli/tasks/migration.hpp"
+#include "messages/disk_source.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -149,14 +150,18 @@ outcome<void> move_to_member(const route& both) {
 struct volume_and_owner {
   resource volume, owner;
   std::string pool;
+  std::string path; // in the volume, as in disk_source
 };
 
 outcome<volume_and_owner> find_with_owner(const invocation& call, bool profile) {
-  auto volume = TRY(find_named_volume(call));
+  auto typed = split_volume(typed_resource(call, "VOLUME")); // a path takes the place of the snapshot
+  if (typed.type != "custom") return fail(fault::invalid, "Only custom volumes can be attached");
+  auto volume = TRY(find_volume(call, call.text("POOL"), typed.name));
   auto owner =
       make_resource(profile ? profile_kind : instance_kind, volume.on, call.text(profile ? "PROFILE" : "INSTANCE"));
   auto& pool = call.text("POOL");
-  return volume_and_owner{std::move(volume), std::move(owner), pool.substr(pool.rfind(':') + 1)};
+  return volume_and_owner{std::move(volume), std::move(owner), pool.substr(pool.rfind(':') + 1),
+                          typed.snapshot.empty() ? "" : '/' + typed.snapshot};
 }
 
 /// After the instance: PATH, or DEVICE PATH.
@@ -167,7 +172,7 @@ outcome<void> attach_volume(const invocation& call, bool profile) {
   if (device_name.starts_with('/') && path.empty()) std::swap(device_name, path);
   if (path.empty() && facts.value("content_type", "") == "filesystem")
     return fail(fault::invalid, "Specify where " + both.owner.title() + " should mount the volume: a path like /data");
-  json device{{"type", "disk"}, {"pool", both.pool}, {"source", both.volume.name}};
+  json device{{"type", "disk"}, {"pool", both.pool}, {"source", both.volume.name + both.path}};
   if (!path.empty()) device["path"] = path;
   return attach(both.owner, {device_name.empty() ? both.volume.name : device_name, device});
 }
@@ -176,8 +181,9 @@ outcome<void> detach_volume(const invocation& call, bool profile) {
   auto both = TRY(find_with_owner(call, profile));
   auto& name = both.volume.name;
   return detach(both.owner, call.text("DEVICE"), "the volume " + name, [&](const json& device) {
-    return device.value("type", "") == "disk" && device.value("pool", "") == both.pool &&
-           device.value("source", "") == name;
+    auto source = parse_disk_source(device.value("source", ""));
+    return device.value("type", "") == "disk" && device.value("pool", "") == both.pool && source.volume == name &&
+           (both.path.empty() || source.path == both.path);
   });
 }
 

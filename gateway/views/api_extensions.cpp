@@ -405,6 +405,8 @@ constexpr std::string_view extension_names[] = {
     "projects_force_delete",
     "instance_force_delete",
     "operation_metadata_entity_url",
+    "disk_volume_subpath",
+    "storage_initial_owner",
     "troupe_operation_progress",
     "troupe_sinks",            // ours: see docs/how-to/sinks.md
     "troupe_backup_jobs",      // ours: see docs/how-to/backup-jobs.md

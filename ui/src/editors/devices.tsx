@@ -113,7 +113,8 @@ export function DevicesEditor({ of, inherited = {}, sources = {}, project }: Pro
   };
   /** A volume is found by its pool. */
   const withPool = (device: Config): Config => {
-    const volume = device.type === "disk" && !device.pool && volumes.find(({ name }) => name === device.source);
+    const named = device.source?.split("/")[0]; // VOLUME or VOLUME/PATH
+    const volume = device.type === "disk" && !device.pool && volumes.find(({ name }) => name === named);
     return volume ? { ...device, pool: volume.pool } : device;
   };
   const actions = (name: string, device: Config) =>
