@@ -893,6 +893,18 @@ interface Volume extends(Handle(Volume)) {
   send           @16 (to :Stor.VolumePost, snapshot :Text) -> Sending;   # to another server, as Instance.send
   relocate       @17 (target :Text) -> (operation :Operation);           # to another member of the cluster
   export         @18 (options :Bak.VolumeBackupsPost, to :ByteStream);   # as Instance.export
+  files          @19 () -> (files :VolumeFiles) $reads;
+  sftp           @20 (output :ByteStream) -> (input :ByteStream);        # as Instance.sftp
+}
+
+interface VolumeFiles extends(Handle(VolumeFiles)) {
+  # As Files, in a custom file system volume.
+  view          @0 (path :Text) -> FileView $reads;
+  read          @1 (path :Text, to :ByteStream) -> FileView $reads;
+  write         @2 (path :Text, append :Bool, owner :Files.Owner, modifyExisting :Bool) -> (to :ByteStream);
+  makeDirectory @3 (path :Text, owner :Files.Owner);
+  makeLink      @4 (path :Text, target :Text, owner :Files.Owner);
+  remove        @5 (path :Text);
 }
 struct VolumeBackupView { spec @0 :Bak.VolumeBackupSpec; size @1 :UInt64; etag @2 :Text; }   # size: bytes
 struct VolumeSnapshotView { spec @0 :VolSnap.VolumeSnapshotSpec; etag @1 :Text; }

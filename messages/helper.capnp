@@ -45,6 +45,7 @@ struct RootView {
   idCount @6 :UInt32;   # 0: privileged
   uidMap  @7 :Text;     # for a boot: as the kernel's uid_map; empty: privileged
   gidMap  @8 :Text;
+  custom  @9 :Bool;     # for files: a custom volume, whose tree is `path` itself
 }
 
 struct StartJob {

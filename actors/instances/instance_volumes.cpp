@@ -148,6 +148,19 @@ outcome<void> lend_disks(const services& with, const std::string& home, const de
   return first;
 }
 
+outcome<disk_volume> mount_for_files(const services& with, const volume_record& record) {
+  auto place = place_of(record);
+  disk_volume out{{}, content_of(record)};
+  auto driver = TRY(await_driver(with, place.pool));
+  TRY(check_no_replacement(with, *driver, place.pool, place.volume(out.content)));
+  if (driver->concurrent() && is_clustered(with.db.read()))
+    TRY(lend_concurrent(with, *driver->concurrent(), record, nullptr, out));
+  else
+    out.where = TRY(driver->use(volume_named(place.volume(out.content))));
+  out.claim = TRY(hold_volume_ids(out.where));
+  return out;
+}
+
 outcome<void> sync_for_readers(const services& with, const device_map& devices, const instance_volumes& volumes) {
   for (const auto& [name, device] : devices) {
     const auto* volume = volumes.find(device);

@@ -12,6 +12,9 @@ namespace troupe {
 outcome<void> lend_disks(const services& with, const std::string& home, const device_map& devices,
                          instance_volumes& into, const volume_user* user = nullptr);
 
+/// Mounts a file system volume of this member without an instance, and leaves its IDs as they are. Blocks.
+outcome<disk_volume> mount_for_files(const services& with, const volume_record& record);
+
 /// To the instances actor, which then calls the function below.
 struct ceph_disk_unused {};
 /// Sends it, if this server has ever had a Ceph disk. Any thread.

@@ -1,6 +1,7 @@
 #include "actors/instances/volume_ids.hpp"
 
 #include "actors/config/volume_content.hpp"
+#include "actors/operations/pins.hpp"
 #include "actors/records/instance_records.hpp"
 #include "backends/instance/instance_driver.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
@@ -94,7 +95,10 @@ outcome<void> prepare_volume_ids(const services& with, const volume_place& place
   auto claims = TRY(volume_claims::of(directory));
   auto check_exclusive = [&]() -> outcome<void> {
     bool is_shared = is_used_elsewhere && is_used_elsewhere();
-    if (!is_shared && !has_other_recorded_user(with.db.read(), place, user.key) && claims->is_only(user.key)) return {};
+    if (!is_shared && !has_other_recorded_user(with.db.read(), place, user.key) && claims->is_only(user.key)) {
+      with.containers.end_file_sessions(volume_pin(place.pool, place.volume("filesystem")));
+      return {};
+    }
     return fail(fault::in_use, "Storage volume \"" + place.name +
                                    "\" is in use by an instance with a different ID map, and its IDs on disk can match "
                                    "only one; stop that instance, or give both the same ID map");
@@ -118,6 +122,12 @@ outcome<void> prepare_volume_ids(const services& with, const volume_place& place
   }
   volume.claim = claims->add(user.key);
   return {};
+}
+
+outcome<std::shared_ptr<const void>> hold_volume_ids(const root_mount& volume) {
+  auto claims = TRY(volume_claims::of(volume.path));
+  std::lock_guard guard{claims->preparing};
+  return claims->add(""); // no instance has this key
 }
 
 } // namespace troupe

@@ -26,4 +26,7 @@ outcome<void> prepare_volume_ids(const services& with, const volume_place& place
                                  const volume_user& user, disk_volume& volume,
                                  const std::function<bool()>& is_used_elsewhere = {});
 
+/// Keeps instances from shifting the IDs of a mounted custom volume, as long as the result is kept. Blocks.
+outcome<std::shared_ptr<const void>> hold_volume_ids(const root_mount& volume);
+
 } // namespace troupe

@@ -175,6 +175,7 @@ outcome<pins_ptr> pin_at_rest(const job_run& run, const backup_source& source) {
                                             " runs; stop it, or free space");
       if (pins) run.with.containers.end_file_sessions(user);
     }
+    if (pins && !of.pool.empty()) run.with.containers.end_file_sessions(own);
     return pins;
   });
 }

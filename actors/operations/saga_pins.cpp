@@ -175,6 +175,15 @@ bool is_at_rest(const snapshot& records, std::string_view key) {
   return now == schema::InstanceStatus::State::STOPPED || now == schema::InstanceStatus::State::ERROR;
 }
 
+std::vector<std::string> volumes_without_sessions(const pin_request& request) {
+  std::vector<std::string> out;
+  for (const auto& each : request.pins) {
+    bool is_custom = each.key.starts_with("volume/") && each.key.find("/custom/") != std::string::npos;
+    if (is_custom && (each.kind == pin_kind::freeze || each.kind == pin_kind::remove)) out.push_back(each.key);
+  }
+  return out;
+}
+
 void saga_pins::take(caf::event_based_actor* self, services& with, const saga& what,
                      std::function<void(outcome<void>)> then) {
   pin_collector found{with, what.entity};
@@ -186,12 +195,14 @@ void saga_pins::take(caf::event_based_actor* self, services& with, const saga& w
   if (is_expiry(what)) request.patience = {};
   // SFTP sessions hold no pin, because they last for as long as a client keeps a mount. A snapshot leaves them open.
   auto sessions = what.kind == "snapshot.create" ? std::vector<std::string>{} : found.without_sessions();
-  auto granted = [this, self, &with, sessions, then = std::move(then)](const outcome<pins_ptr>& pins) mutable {
+  auto granted = [this, self, &with, sessions, volumes = volumes_without_sessions(request),
+                  then = std::move(then)](const outcome<pins_ptr>& pins) mutable {
     if (!pins) return then(tl::unexpected{pins.error()});
     keep(self, *pins);
     auto records = with.db.read();
     thaw_running(records, *held_);
     std::erase_if(sessions, [&](auto& key) { return !is_at_rest(records, key); });
+    sessions.insert(sessions.end(), volumes.begin(), volumes.end());
     if (sessions.empty()) return then({});
     auto end_sessions = [&driver = with.containers, sessions]() -> outcome<void> {
       for (auto& key : sessions) driver.end_file_sessions(key);

@@ -8,6 +8,10 @@ namespace troupe {
 /// True if no process of the instance with this key can write to its volume.
 bool is_at_rest(const snapshot& records, std::string_view key);
 
+/// The custom volumes that the request freezes or removes, as keys for `end_file_sessions`. SFTP sessions hold no pin,
+/// so they must be ended once the request is granted.
+std::vector<std::string> volumes_without_sessions(const pin_request& request);
+
 /// The pins of one saga. They are derived from its steps, so no planner has to ask for them: a step that copies or
 /// packs a volume pins it, and conflicts with the steps that destroy, replace, rename or boot that volume.
 class saga_pins {

@@ -218,6 +218,7 @@ struct file_root {
   root_mount root;
   id_range ids;
   std::string key = {};
+  bool is_custom = false; // `root` is a custom volume; only the driver of containers serves those
 };
 
 struct instance_found {

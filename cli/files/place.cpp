@@ -28,19 +28,27 @@ file_facts facts_of(const http_reply& head) {
 
 } // namespace
 
-std::string place::target(const std::string& at) const {
-  return on.url("/1.0/instances/" + percent_encoded(instance) + "/files", "path=" + percent_encoded(at));
+std::string place::url(const std::string& below, const std::string& query) const {
+  return on.url(collection + '/' + percent_encoded(owner) + below, query);
 }
 
+std::string place::target(const std::string& at) const { return url("/files", "path=" + percent_encoded(at)); }
+
 outcome<place> find_place(const invocation& call, const std::string& typed) {
-  auto found = TRY(find_remote(call, typed));
-  auto slash = found.name.find('/');
+  bool in_volume = call.values.contains("POOL");
+  auto found = TRY(find_remote(call, in_volume ? call.text("POOL") : typed));
+  const auto& name = in_volume ? typed : found.name;
+  auto slash = name.find('/');
   if (slash == std::string::npos || slash == 0)
-    return call.misuse("\"" + typed + "\" is not a path in an instance: use INSTANCE/PATH, like web/etc/hosts");
-  auto path = found.name.substr(slash);
+    return call.misuse("\"" + typed + "\" is not a path in " +
+                       (in_volume ? "a volume: use VOLUME/PATH, like data/index.html"
+                                  : "an instance: use INSTANCE/PATH, like web/etc/hosts"));
+  auto collection =
+      in_volume ? "/1.0/storage-pools/" + percent_encoded(found.name) + "/volumes/custom" : "/1.0/instances";
+  auto path = name.substr(slash);
   bool ends = path.ends_with('/');
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();
-  return place{found.on, found.name.substr(0, slash), path, ends};
+  return place{found.on, collection, name.substr(0, slash), path, ends};
 }
 
 std::string join_path(const std::string& folder, const std::string& name) {
@@ -65,7 +73,7 @@ outcome<file_facts> fetch_file(const place& at, const std::string& path,
     return head ? head(facts) : outcome<void>{};
   };
   auto done = at.on.at.download(get);
-  if (!done) return tl::unexpected{error{done.error().code, at.instance + path + ": " + done.error().message}};
+  if (!done) return tl::unexpected{error{done.error().code, at.owner + path + ": " + done.error().message}};
   return facts;
 }
 
@@ -108,7 +116,7 @@ outcome<void> send_file(const place& at, const std::string& path, const char* ty
   post.body = std::move(content);
   post.progress = progress;
   auto done = at.on.at.request(post);
-  if (!done) return tl::unexpected{error{done.error().code, at.instance + path + ": " + done.error().message}};
+  if (!done) return tl::unexpected{error{done.error().code, at.owner + path + ": " + done.error().message}};
   return {};
 }
 

@@ -7,14 +7,17 @@
 
 namespace troupe {
 
-/// A path inside of an instance: "web/etc/hosts", "office:web/etc/hosts".
+/// A path in an instance or a custom volume: "web/etc/hosts", "office:web/etc/hosts".
 struct place {
   remote on;
-  std::string instance, path; // the path begins with a slash
+  std::string collection;  // the URL of the instances, or of a pool's custom volumes
+  std::string owner, path; // the path begins with a slash
   bool ends_in_slash = false;
 
+  std::string url(const std::string& below, const std::string& query = "") const;
   std::string target(const std::string& at) const;
 };
+/// In a volume if the call has the argument POOL, which then names the remote.
 outcome<place> find_place(const invocation& call, const std::string& typed);
 
 /// "/srv" and "a" make "/srv/a".

@@ -15,8 +15,8 @@
 namespace troupe {
 namespace {
 
-outcome<http_client::upgraded> open_sftp_session(const remote& on, const std::string& instance) {
-  return on.at.http().upgrade(on.url("/1.0/instances/" + percent_encoded(instance) + "/sftp"), "sftp");
+outcome<http_client::upgraded> open_sftp_session(const place& at) {
+  return at.on.at.http().upgrade(at.url("/sftp"), "sftp");
 }
 
 /// Copies bytes between the server and a local SFTP client, until the client closes its end or `stop` is readable.
@@ -71,8 +71,9 @@ outcome<pid_t> start_sshfs(const std::string& source, const std::string& directo
 } // namespace
 
 outcome<void> run_file_sftp(const invocation& call) {
-  auto there = TRY(find_remote(call, call.text("INSTANCE")));
-  auto link = TRY(open_sftp_session(there.on, there.name));
+  auto at = TRY(find_place(call, call.text(call.values.contains("POOL") ? "VOLUME" : "INSTANCE") + '/'));
+  if (at.path != "/") return call.misuse("An SFTP session cannot be limited to a path");
+  auto link = TRY(open_sftp_session(at));
   return relay_sftp(link, STDIN_FILENO, STDOUT_FILENO, -1);
 }
 
@@ -83,10 +84,9 @@ outcome<void> run_file_mount(const invocation& call) {
   auto directory = std::filesystem::absolute(call.text("DIRECTORY"), unseen);
   if (!std::filesystem::is_directory(directory, unseen))
     return fail(fault::not_found, "There is no directory " + directory.string());
-  auto link = TRY(open_sftp_session(at.on, at.instance));
+  auto link = TRY(open_sftp_session(at));
   auto ends = TRY(make_socket_pair());
-  auto child =
-      TRY(start_sshfs(at.instance + ':' + at.path, directory, ends.theirs.get())); // before signals are blocked
+  auto child = TRY(start_sshfs(at.owner + ':' + at.path, directory, ends.theirs.get())); // before signals are blocked
   ends.theirs.reset();
   interrupt stop;
   if (!call.flag("--quiet")) std::cerr << "Mounting on " << directory.string() << "; Ctrl-C unmounts it\n";

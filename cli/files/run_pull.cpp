@@ -49,7 +49,7 @@ private:
     if (got->type == "directory") return fetch_folder(path, to, got->mode);
     if (got->type != "symlink") return {};
     if (inside_) return make_link(target_here(path, text), to);
-    if (links_left == 0) return fail(fault::invalid, from_.instance + path + ": too many symbolic links");
+    if (links_left == 0) return fail(fault::invalid, from_.owner + path + ": too many symbolic links");
     return fetch(text.starts_with('/') ? text : join_path(path.substr(0, path.rfind('/') + 1), text), to,
                  links_left - 1);
   }
@@ -67,8 +67,8 @@ private:
   }
 
   outcome<void> fetch_folder(const std::string& path, const std::string& to, mode_t mode) {
-    if (!recursive_) return fail(fault::invalid, from_.instance + path + " is a directory: use --recursive");
-    if (to == "-") return fail(fault::invalid, from_.instance + path + " is a directory, which cannot be printed");
+    if (!recursive_) return fail(fault::invalid, from_.owner + path + " is a directory: use --recursive");
+    if (to == "-") return fail(fault::invalid, from_.owner + path + " is a directory, which cannot be printed");
     if (::mkdir(to.c_str(), (mode & 0777) | 0700) != 0) {
       struct stat info {};
       if (errno != EEXIST || ::lstat(to.c_str(), &info) != 0 || (inside_ && !S_ISDIR(info.st_mode)))

@@ -94,7 +94,7 @@ private:
         (is_met(wanted_.uid, there->uid) && is_met(wanted_.gid, there->gid) && is_met(wanted_.mode, there->mode)))
       return {};
     return fail(fault::unsupported,
-                to_.instance + path +
+                to_.owner + path +
                     ": this server cannot change the owner or mode of an existing file; delete the file first");
   }
 
@@ -163,11 +163,20 @@ outcome<void> run_file_push(const invocation& call) {
   return {};
 }
 
+outcome<void> run_volume_file_push(const invocation& call) {
+  if (call.words.size() < 3) return call.misuse("POOL and VOLUME/PATH must follow the files, like default data/www/");
+  auto with_pool = call;
+  auto pool = with_pool.words.end() - 2;
+  with_pool.values["POOL"] = *pool;
+  with_pool.words.erase(pool);
+  return run_file_push(with_pool);
+}
+
 outcome<void> run_file_edit(const invocation& call) {
-  auto at = TRY(find_place(call, call.text("INSTANCE/PATH")));
+  auto at = TRY(find_place(call, call.text(call.values.contains("POOL") ? "VOLUME/PATH" : "INSTANCE/PATH")));
   auto file = fetch_small(at, at.path);
   if (!file) return tl::unexpected{file.error()};
-  if (file->facts.type == "directory") return fail(fault::invalid, at.instance + at.path + " is a directory");
+  if (file->facts.type == "directory") return fail(fault::invalid, at.owner + at.path + " is a directory");
   auto path = file->facts.type == "symlink" ? file->content : at.path;
   if (file->facts.type == "symlink") file = fetch_small(at, path);
   if (!file) return tl::unexpected{file.error()};
@@ -186,7 +195,7 @@ outcome<void> remove(const place& at, const std::string& path, bool recursive) {
     }
   }
   auto done = at.on.at.request({.method = "DELETE", .target = at.target(path)});
-  if (!done) return tl::unexpected{error{done.error().code, at.instance + path + ": " + done.error().message}};
+  if (!done) return tl::unexpected{error{done.error().code, at.owner + path + ": " + done.error().message}};
   return {};
 }
 
@@ -196,7 +205,7 @@ outcome<void> run_file_delete(const invocation& call) {
   for (auto& typed : call.words) {
     auto at = TRY(find_place(call, typed));
     if (fs::path{at.path}.lexically_normal() == "/")
-      return fail(fault::invalid, "Refusing to delete the root directory of " + at.instance);
+      return fail(fault::invalid, "Refusing to delete the root directory of " + at.owner);
     TRY(remove(at, at.path, call.flag("--recursive")));
   }
   return {};

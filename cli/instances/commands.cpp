@@ -113,13 +113,16 @@ constexpr argument pull_arguments[] = {
     {"INSTANCE/PATH", kind::required_words, "files to download, then the local TARGET; - for stdout"},
     recursive_arg,
     make_folders_arg};
+constexpr argument file_uid_arg{"--uid", kind::number, "user ID of the owner (default: that of the local file)"};
+constexpr argument file_gid_arg{"--gid", kind::number, "group ID (default: that of the local file)"};
+constexpr argument file_mode_arg{"--mode", kind::text, "permissions, like 0644 (default: those of the local file)"};
 constexpr argument push_arguments[] = {
     {"FILE", kind::required_words, "files to upload (- for stdin), then INSTANCE/PATH"},
     recursive_arg,
     make_folders_arg,
-    {"--uid", kind::number, "user ID of the owner (default: that of the local file)"},
-    {"--gid", kind::number, "group ID (default: that of the local file)"},
-    {"--mode", kind::text, "permissions, like 0644 (default: those of the local file)"}};
+    file_uid_arg,
+    file_gid_arg,
+    file_mode_arg};
 constexpr argument edit_arguments[] = {{"INSTANCE/PATH", kind::required_positional, "file in an instance"}};
 constexpr argument file_delete_arguments[] = {{"INSTANCE/PATH", kind::required_words, "files in instances"},
                                               recursive_arg};
@@ -198,6 +201,28 @@ constexpr argument top_arguments[] = {
 constexpr argument mount_arguments[] = {{"SOURCE", kind::required_positional, "INSTANCE or INSTANCE/PATH"},
                                         {"DIRECTORY", kind::required_positional, "mount point on this host"}};
 constexpr argument sftp_arguments[] = {instance_arg};
+
+constexpr argument file_pool_arg{"POOL", kind::required_positional, "storage pool, or REMOTE:POOL"};
+constexpr argument volume_pull_arguments[] = {
+    file_pool_arg,
+    {"VOLUME/PATH", kind::required_words, "files to download, then the local TARGET; - for stdout"},
+    recursive_arg,
+    make_folders_arg};
+constexpr argument volume_push_arguments[] = {
+    {"FILE", kind::required_words, "files to upload (- for stdin), then POOL and VOLUME/PATH"},
+    recursive_arg,
+    make_folders_arg,
+    file_uid_arg,
+    file_gid_arg,
+    file_mode_arg};
+constexpr argument volume_file_edit_arguments[] = {file_pool_arg,
+                                                   {"VOLUME/PATH", kind::required_positional, "file in a volume"}};
+constexpr argument volume_file_delete_arguments[] = {
+    file_pool_arg, {"VOLUME/PATH", kind::required_words, "files in volumes"}, recursive_arg};
+constexpr argument volume_mount_arguments[] = {file_pool_arg,
+                                               {"SOURCE", kind::required_positional, "VOLUME or VOLUME/PATH"},
+                                               {"DIRECTORY", kind::required_positional, "mount point on this host"}};
+constexpr argument volume_sftp_arguments[] = {file_pool_arg, {"VOLUME", kind::required_positional, "custom volume"}};
 
 constexpr const char* about_filters =
     "    troupe list web                       names with this prefix\n"
@@ -285,8 +310,23 @@ constexpr command table[] = {
      "    troupe delete web --force\n    troupe delete web/before-upgrade\n"},
 };
 
+constexpr command volume_file_table[] = {
+    {"storage volume file pull", "Download files from custom volumes", volume_pull_arguments, run_file_pull,
+     "    troupe storage volume file pull -r default data/www .\n"},
+    {"storage volume file push", "Upload files to a custom volume", volume_push_arguments, run_volume_file_push,
+     "    troupe storage volume file push index.html default data/www/ -p\n"},
+    {"storage volume file edit", "Edit a file in a custom volume, or replace it from stdin", volume_file_edit_arguments,
+     run_file_edit},
+    {"storage volume file delete", "Delete files in custom volumes", volume_file_delete_arguments, run_file_delete},
+    {"storage volume file mount", "Mount a custom volume on this host with sshfs, until interrupted",
+     volume_mount_arguments, run_file_mount},
+    {"storage volume file sftp", "Connect stdin and stdout to a custom volume's SFTP server", volume_sftp_arguments,
+     run_file_sftp},
+};
+
 } // namespace
 
 std::span<const command> instance_commands() noexcept { return table; }
+std::span<const command> volume_file_commands() noexcept { return volume_file_table; }
 
 } // namespace troupe

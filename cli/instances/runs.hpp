@@ -25,6 +25,7 @@ outcome<void> run_file_edit(const invocation& call);
 outcome<void> run_file_delete(const invocation& call);
 outcome<void> run_file_mount(const invocation& call);
 outcome<void> run_file_sftp(const invocation& call);
+outcome<void> run_volume_file_push(const invocation& call);
 outcome<void> run_publish(const invocation& call);
 outcome<void> run_rebuild(const invocation& call);
 outcome<void> run_top(const invocation& call);
@@ -38,5 +39,8 @@ outcome<void> run_move(const invocation& call);
 outcome<void> run_rename(const invocation& call);
 outcome<void> run_retention_show(const invocation& call);
 outcome<void> run_retention_apply(const invocation& call);
+
+/// `storage volume file`, which shares its options and its code with `file`.
+std::span<const command> volume_file_commands() noexcept;
 
 } // namespace troupe

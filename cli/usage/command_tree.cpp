@@ -3,6 +3,7 @@
 #include "cli/apply/commands.hpp"
 #include "cli/cloud/runs.hpp"
 #include "cli/cluster/runs.hpp"
+#include "cli/instances/runs.hpp"
 #include "cli/jobs/commands.hpp"
 #include "cli/remote/runs.hpp"
 #include "cli/resources/bucket_commands.hpp"
@@ -72,6 +73,7 @@ constexpr group_line group_lines[] = {
     {"snapshot", "Manage instance snapshots"},
     {"storage", "Manage storage pools and volumes"},
     {"storage volume", "Manage storage volumes"},
+    {"storage volume file", "Download, upload, edit, mount and delete files in custom volumes"},
     {"subscription", "Manage durable subscriptions of the event log"},
     {"trash", "Restore deleted instances and volumes"},
     {"warning", "List, acknowledge and delete warnings"},
@@ -102,6 +104,7 @@ std::span<const section> sections() {
     std::vector<command> written{resource_commands().begin(), resource_commands().end()};
     std::ranges::copy(metadata_commands(), std::back_inserter(written));
     std::ranges::copy(network_commands(), std::back_inserter(written));
+    std::ranges::copy(volume_file_commands(), std::back_inserter(written));
     std::ranges::copy(bucket_commands(), std::back_inserter(written));
     std::ranges::copy(job_commands(), std::back_inserter(written));
     auto rows = with_standard_commands(written, command_kinds());

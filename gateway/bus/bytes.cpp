@@ -86,8 +86,9 @@ public:
       ended_();
       return kj::READY_NOW;
     }
-    auto finish = [&driver = at_.with().driver(type_of(at_.with().db.read(), at_.head->project, at_.name())),
-                   file = std::move(file_)]() -> outcome<bool> {
+    auto type = names_a_volume(at_.names) ? schema::InstanceType::CONTAINER
+                                          : type_of(at_.with().db.read(), at_.head->project, at_.name());
+    auto finish = [&driver = at_.with().driver(type), file = std::move(file_)]() -> outcome<bool> {
       if (auto done = driver.finish_write(*file); !done) return tl::unexpected{done.error()};
       return true;
     };

@@ -161,16 +161,15 @@ kj::Promise<void> connect_sftp(const call_ptr& c) {
         [](unique_fd&& socket) { return std::make_shared<unique_fd>(std::move(socket)); });
   };
   return with_root(c->at, file_access::write, open).then([c](std::shared_ptr<unique_fd>&& socket) {
-    using params_type = bus::Instance::SftpParams;
     auto sits = std::make_shared<seat>(c->at, std::vector<std::string>{"0"});
     seat::sinks sinks;
-    if (c->params<params_type>().hasOutput()) sinks.emplace("0", c->params<params_type>().getOutput());
+    if (c->context.getParams().has("output")) sinks.emplace("0", parameter_of<bus::ByteStream>(c, "output"));
     sits->begin(std::move(sinks));
     auto stream = sits->sockets().at("0");
     fd_pump::start(c->with().io, std::move(*socket), stream, fd_pump::direction::both, [stream](bool from_fd) {
       if (from_fd) stream->close();
     });
-    c->results<bus::Instance::SftpResults>().setInput(sits->input());
+    set_result(c, "input", sits->input());
   });
 }
 

@@ -8,14 +8,14 @@
 namespace troupe::on_bus {
 namespace {
 
-std::string absolute(capnp::Text::Reader path) {
-  auto out = text(path);
+std::string file_path_of(const call_ptr& c) {
+  auto out = text(parameter_of<capnp::Text>(c, "path"));
   if (out.empty()) refuse(fault::invalid, "The parameter \"path\" is missing");
   return out.front() == '/' ? out : "/" + out;
 }
 
-void tell(const place& at, std::string_view action, const std::string& path) {
-  tell_file_event(at.with(), *at.head, at.name(), action, path);
+void tell(const place& at, std::string_view verb, const std::string& path) {
+  tell_file_event(at.with(), *at.head, at.names, verb, path);
 }
 
 using found_file = std::shared_ptr<file_info>;
@@ -45,7 +45,8 @@ std::optional<uint32_t> given(int64_t value) {
   return value < 0 ? std::nullopt : std::optional{static_cast<uint32_t>(value)};
 }
 
-file_write how_to_write(char type, bus::Files::Owner::Reader owner) {
+file_write how_to_write(char type, const call_ptr& c) {
+  auto owner = parameter_of<bus::Files::Owner>(c, "owner");
   file_write how;
   how.type = type;
   how.uid = given(owner.getUid());
@@ -69,63 +70,55 @@ kj::Promise<open_file> make_file(const call_ptr& c, const std::string& path, con
 }
 
 kj::Promise<void> make(const call_ptr& c, const std::string& path, const file_write& how) {
-  return make_file(c, path, how).then([c, path](open_file&&) { tell(c->at, "instance-file-pushed", path); });
+  return make_file(c, path, how).then([c, path](open_file&&) { tell(c->at, "pushed", path); });
 }
 
 } // namespace
 
 kj::Promise<void> view_file(const call_ptr& c) {
-  return look_at(c, absolute(c->params<bus::Files::ViewParams>().getPath())).then([c](found_file&& info) {
-    show(c, *info);
-  });
+  return look_at(c, file_path_of(c)).then([c](found_file&& info) { show(c, *info); });
 }
 
 kj::Promise<void> read_file(const call_ptr& c) {
-  auto path = absolute(c->params<bus::Files::ReadParams>().getPath());
+  auto path = file_path_of(c);
   return look_at(c, path).then([c, path](found_file&& info) -> kj::Promise<void> {
     if (info->type != 'f') refuse(fault::invalid, "Only a regular file has bytes to read");
-    tell(c->at, "instance-file-retrieved", path);
+    tell(c->at, "retrieved", path);
     show(c, *info);
     auto content = std::make_shared<const unique_fd>(std::move(info->content));
-    if (info->streamed) return send_stream(c->at, content, c->params<bus::Files::ReadParams>().getTo());
-    return send_file(c->at, content, info->size, c->params<bus::Files::ReadParams>().getTo());
+    if (info->streamed) return send_stream(c->at, content, parameter_of<bus::ByteStream>(c, "to"));
+    return send_file(c->at, content, info->size, parameter_of<bus::ByteStream>(c, "to"));
   });
 }
 
 kj::Promise<void> write_file(const call_ptr& c) {
-  auto params = c->params<bus::Files::WriteParams>();
-  auto path = absolute(params.getPath());
-  auto how = how_to_write('f', params.getOwner());
-  how.append = params.getAppend();
-  auto modified = params.getModifyExisting() ? file_permissions{how.uid, how.gid, how.mode} : file_permissions{};
+  auto path = file_path_of(c);
+  auto how = how_to_write('f', c);
+  how.append = parameter_of<bool>(c, "append");
+  auto modified =
+      parameter_of<bool>(c, "modifyExisting") ? file_permissions{how.uid, how.gid, how.mode} : file_permissions{};
   return make_file(c, path, how, modified).then([c, path](open_file&& file) {
-    auto told = [at = c->at, path] { tell(at, "instance-file-pushed", path); };
-    c->results<bus::Files::WriteResults>().setTo(receive_inside(c->at, file, told));
+    auto told = [at = c->at, path] { tell(at, "pushed", path); };
+    set_result(c, "to", receive_inside(c->at, file, told));
   });
 }
 
-kj::Promise<void> make_directory(const call_ptr& c) {
-  auto params = c->params<bus::Files::MakeDirectoryParams>();
-  return make(c, absolute(params.getPath()), how_to_write('d', params.getOwner()));
-}
+kj::Promise<void> make_directory(const call_ptr& c) { return make(c, file_path_of(c), how_to_write('d', c)); }
 
 kj::Promise<void> make_link(const call_ptr& c) {
-  auto params = c->params<bus::Files::MakeLinkParams>();
-  auto how = how_to_write('l', params.getOwner());
-  how.target = text(params.getTarget());
-  return make(c, absolute(params.getPath()), how);
+  auto how = how_to_write('l', c);
+  how.target = text(parameter_of<capnp::Text>(c, "target"));
+  return make(c, file_path_of(c), how);
 }
 
 kj::Promise<void> remove_file(const call_ptr& c) {
-  auto path = absolute(c->params<bus::Files::RemoveParams>().getPath());
+  auto path = file_path_of(c);
   auto remove = [path](const located_root& root) -> outcome<bool> {
     auto done = root.driver->remove_file(root, path);
     if (!done) return tl::unexpected{done.error()};
     return true;
   };
-  return with_root(c->at, file_access::write, remove).then([c, path](bool) {
-    tell(c->at, "instance-file-deleted", path);
-  });
+  return with_root(c->at, file_access::write, remove).then([c, path](bool) { tell(c->at, "deleted", path); });
 }
 
 } // namespace troupe::on_bus

@@ -320,6 +320,14 @@ constexpr row rows[] = {
      delete_volume_snapshot_},
     {"Volume.view", "GET /1.0/storage-pools/{name}/volumes/{type}/{volume}", view_volume},
     {"Volume.state", "GET /1.0/storage-pools/{name}/volumes/{type}/{volume}/state", volume_state},
+    {"Volume.sftp", "GET /1.0/storage-pools/{name}/volumes/{type}/{volume}/sftp", connect_sftp},
+    {"Volume.files", "GET /1.0/storage-pools/{name}/volumes/{type}/{volume}/files", navigate},
+    {"VolumeFiles.view", "GET /1.0/storage-pools/{name}/volumes/{type}/{volume}/files", view_file},
+    {"VolumeFiles.read", "GET /1.0/storage-pools/{name}/volumes/{type}/{volume}/files", read_file},
+    {"VolumeFiles.write", "POST /1.0/storage-pools/{name}/volumes/{type}/{volume}/files", write_file},
+    {"VolumeFiles.makeDirectory", "POST /1.0/storage-pools/{name}/volumes/{type}/{volume}/files", make_directory},
+    {"VolumeFiles.makeLink", "POST /1.0/storage-pools/{name}/volumes/{type}/{volume}/files", make_link},
+    {"VolumeFiles.remove", "DELETE /1.0/storage-pools/{name}/volumes/{type}/{volume}/files", remove_file},
 };
 
 // "GET /1.0/instances"

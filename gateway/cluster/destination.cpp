@@ -17,6 +17,7 @@
 #include "actors/records/project_shares.hpp"
 #include "actors/records/trash_records.hpp"
 #include "gateway/cluster/cluster_door.hpp"
+#include "messages/config_key.hpp"
 #include "messages/job.capnp.h"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
@@ -92,8 +93,8 @@ outcome<member_id> to_instance_owner(const routing& it) {
 outcome<member_id> to_volume_owner(const routing& it) {
   auto& names = it.request.names;
   if (names[1] == "image") return to_target(it);
-  if (it.reads() && !it.request.pattern.ends_with("/state") && !it.request.pattern.ends_with("/export"))
-    return this_member;
+  auto last = it.request.pattern.substr(it.request.pattern.rfind('/') + 1);
+  if (it.reads() && !has_word("state export files sftp", last)) return this_member;
   return names[1] == "custom" ? owner_of_volume(it.records, it.request.project, names[0], names[2])
                               : owner_of_instance(it.records, it.request.project, names[2]);
 }

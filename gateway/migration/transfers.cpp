@@ -147,6 +147,13 @@ pin_request pins_of_volume(const snapshot& records, const send_order& order) {
   return request;
 }
 
+outcome<pins_ptr> pin_sent_volume(const services& with, const send_order& order) {
+  auto request = pins_of_volume(with.db.read(), order);
+  auto pins = TRY(take_pins_and_wait(with, request));
+  for (const auto& key : volumes_without_sessions(request)) with.containers.end_file_sessions(key);
+  return pins;
+}
+
 // The volumes of the snapshots that the step's instance or custom volume has now.
 std::vector<std::string> snapshot_volumes_of(const snapshot& records, const saga_step& step) {
   std::vector<std::string> out;
@@ -262,7 +269,7 @@ std::shared_ptr<transfer_reporter> transfers::reporter_of(const std::string& ope
 }
 
 outcome<pins_ptr> transfers::pin_source(const send_order& order) const {
-  if (order.custom) return take_pins_and_wait(with_, pins_of_volume(with_.db.read(), order));
+  if (order.custom) return pin_sent_volume(with_, order);
   pin_request request{{}, "Migrating instance"};
   auto key = instance_key(order.project, order.name);
   bool freezes = !order.is_pinned && order.reads_root && is_at_rest(with_.db.read(), key);

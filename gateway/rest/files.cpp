@@ -1,3 +1,4 @@
+#include "actors/instances/volume_files.hpp"
 #include "gateway/rest/instance_root.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
@@ -169,8 +170,8 @@ std::string read_spool(const rest_request& from) {
   return out;
 }
 
-void tell(const rest_request& from, std::string_view action, const std::string& path) {
-  tell_file_event(from.with(), *from.head, from.parameter(0), action, path);
+void tell(const rest_request& from, std::string_view verb, const std::string& path) {
+  tell_file_event(from.with(), *from.head, from.parameters, verb, path);
 }
 
 } // namespace
@@ -179,7 +180,7 @@ void get_file(const rest_request& from) {
   with_path(from, file_access::read, [from](const located_root& root, const std::string& path) {
     auto info = root.driver->read_file(root, path);
     if (!info) return reply_error(from, info.error());
-    if (from.http->method == "GET") tell(from, "instance-file-retrieved", path);
+    if (from.http->method == "GET") tell(from, "retrieved", path);
     send_file(from, path, std::move(*info));
   });
 }
@@ -199,7 +200,7 @@ void post_file(const rest_request& from) {
       if (auto done = copy(from.http->spool.get(), from.http->spool_size, file->get()); !done)
         return reply_error(from, done.error());
     if (auto done = root.driver->finish_write(*file); !done) return reply_error(from, done.error());
-    tell(from, "instance-file-pushed", path);
+    tell(from, "pushed", path);
     reply_sync(from, "{}");
   });
 }
@@ -207,7 +208,7 @@ void post_file(const rest_request& from) {
 void delete_file(const rest_request& from) {
   with_path(from, file_access::write, [from](const located_root& root, const std::string& path) {
     if (auto done = root.driver->remove_file(root, path); !done) return reply_error(from, done.error());
-    tell(from, "instance-file-deleted", path);
+    tell(from, "deleted", path);
     reply_sync(from, "{}");
   });
 }
@@ -219,7 +220,7 @@ void get_sftp(const rest_request& from) {
     return reply_error(from, {fault::unsupported, "SFTP requires a client certificate"});
   if (from.http->header("Upgrade") != "sftp")
     return reply_error(from, {fault::invalid, "This address is for SFTP: the header \"Upgrade: sftp\" is missing"});
-  if (!from.http->parameter("disk").empty()) return get_vm_disk(from);
+  if (!names_a_volume(from.parameters) && !from.http->parameter("disk").empty()) return get_vm_disk(from);
   with_root(from, file_access::write, [from](const located_root& root) {
     auto socket = root.driver->serve_sftp(root);
     if (!socket) return reply_error(from, socket.error());

@@ -7,8 +7,8 @@
 
 namespace troupe {
 
-/// Where the files of the request's instance are right now, then `work` on a blocking thread; else the error is the
-/// answer.
+/// Where the files of the request's instance or volume are right now, then `work` on a blocking thread; else the error
+/// is the answer.
 void with_root(const rest_request& from, file_access access, std::function<void(const located_root& root)> work);
 
 } // namespace troupe

@@ -52,6 +52,7 @@ constexpr peer_input peer_rows[] = {
     {"POST", "storage-pools/*/volumes/*/*/backups", "target", refused, "a backup job stores to S3"},
     {"POST", "storage-pools/*/volumes/*/*/backups/*", "migration", read_only},
     {"POST", "storage-pools/*/volumes/*/*/backups/*", "target", read_only},
+    {"DELETE", "storage-pools/*/volumes/*/*/files", "X-Incus-force:", refused, "empty the directory first", "false"},
     {"POST", "storage-pools/*/volumes/*/*/snapshots/*", "migration", implemented},
     {"POST", "storage-pools/*/volumes/*/*/snapshots/*", "target", implemented},
 };

@@ -20,7 +20,10 @@ std::vector<shared_collection> shared_collections() {
 // And all that is below them.
 constexpr std::string_view one_pool = "/1.0/storage-pools/{name}", one_network = "/1.0/networks/{name}";
 
-bool reads(const route& row) { return row.method == "GET" || row.method == "HEAD"; }
+// An SFTP session starts with a GET, and can write.
+bool reads(const route& row) {
+  return (row.method == "GET" || row.method == "HEAD") && !row.pattern.ends_with("/sftp");
+}
 
 } // namespace
 

@@ -407,6 +407,8 @@ constexpr std::string_view extension_names[] = {
     "operation_metadata_entity_url",
     "disk_volume_subpath",
     "storage_initial_owner",
+    "custom_volume_sftp",
+    "file_storage_volume",
     "troupe_operation_progress",
     "troupe_sinks",            // ours: see docs/how-to/sinks.md
     "troupe_backup_jobs",      // ours: see docs/how-to/backup-jobs.md

@@ -1,7 +1,9 @@
 #include "gateway/views/file_events.hpp"
 
+#include "actors/instances/volume_files.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/records/lifecycle_event.hpp"
+#include "actors/records/volume_records.hpp"
 
 namespace troupe {
 
@@ -13,9 +15,15 @@ void tell_instance_event(const services& with, const header& head, const std::st
   post(with.find(role::store), propose{what});
 }
 
-void tell_file_event(const services& with, const header& head, const std::string& instance, std::string_view action,
-                     const std::string& path) {
-  tell_instance_event(with, head, instance, action, "", {{"path", path}});
+void tell_file_event(const services& with, const header& head, const std::vector<std::string>& names,
+                     std::string_view verb, const std::string& path) {
+  config_map context{{"path", path}};
+  if (!names_a_volume(names))
+    return tell_instance_event(with, head, names.at(0), "instance-file-" + std::string{verb}, "", context);
+  auto where = place_of(with.db.read(), head, names[0], names[2]);
+  auto event = lifecycle_event(head, "storage-volume", where.pool + "/custom/" + where.name,
+                               "storage-volume-file-" + std::string{verb}, where.url(), context);
+  post(with.find(role::store), propose{batch{{}, {}, {event}}});
 }
 
 void tell_image_event(const services& with, const header& head, const std::string& fingerprint,

@@ -104,6 +104,19 @@ class Restores(JobTest):
         self.assertIn(in_root - in_volume, (0, 1))
         self.assertEqual(self.shell(name, "ls /data"), "log\n")
 
+    def test_a_disk_keeps_its_path_in_a_restored_volume(self):
+        self.addCleanup(self.daemon.outcome, "DELETE", f"/1.0/storage-pools/default/volumes/custom/{self.daemon.name('copy')}-parts")
+        self.volume("parts")
+        name, copy, job = self.container("parts"), self.name("copy"), self.job("parts")
+        self.daemon.troupe("storage", "volume", "attach", "default", "parts/a", name, "/data")
+        self.daemon.troupe("storage", "volume", "file", "push", "-p", "-", "default", "parts/a/file", stdin="text")
+        job.run()
+        self.assertEqual(job.pull(name, "/data/file"), "text")
+        job.restore(name, copy, "--with-volumes")
+        self.assertEqual(self.daemon.get(f"/1.0/instances/{copy}")["devices"]["parts"]["source"], f"{copy}-parts/a")
+        self.daemon.turn("start", copy)
+        self.assertEqual(self.shell(copy, "cat /data/file"), "text")
+
     def test_hooks_run_around_the_snapshot_and_paths_are_excluded(self):
         name = self.with_volume("hooks", "-c", "backups.hook.before=echo dump >/data/dump", "-c", "backups.hook.after=rm /data/dump", "-c", "backups.exclude=/root/cache, /root/[!k]*.tmp")
         job = self.job("hooks", {"instances": name})

@@ -286,9 +286,9 @@ json projects(bus_client& client, const arguments&) {
           {"used_by", viewed.getUsedBy().size()}};
 }
 
-json files(bus_client& client, const arguments& args) {
+template <class Files>
+json use_files(bus_client& client, Files files) {
   auto& scope = client.scope();
-  auto files = instance_of(client.project(), args.at(0)).filesRequest().send().getFiles();
   auto make = files.makeDirectoryRequest();
   make.setPath("/root/d");
   make.send().wait(scope);
@@ -332,6 +332,11 @@ json files(bus_client& client, const arguments& args) {
           {"entries", entries},
           {"target", target.getTarget().cStr()},
           {"gone", gone.substr(0, gone.find(':'))}};
+}
+
+json files(bus_client& client, const arguments& args) {
+  if (args.size() == 2) return use_files(client, files_of_volume(client.project(), args[0], args[1]));
+  return use_files(client, instance_of(client.project(), args.at(0)).filesRequest().send().getFiles());
 }
 
 class recorder final : public bus::EventSink::Server {

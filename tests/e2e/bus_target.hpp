@@ -24,4 +24,14 @@ inline std::unique_ptr<bus_client> connect_to(const std::string& target) {
   return std::make_unique<bus_client>(tls_daemon{parts[0], read(parts[1]), read(parts[2]), read(parts[3])});
 }
 
+inline bus::VolumeFiles::Client files_of_volume(bus::Project::Client project, const std::string& pool_name,
+                                                const std::string& name) {
+  auto pool = project.poolsRequest().send().getPools().getRequest();
+  pool.setName(pool_name);
+  auto volume = pool.send().getPool().volumeRequest();
+  volume.setType("custom");
+  volume.setName(name);
+  return volume.send().getVolume().filesRequest().send().getFiles();
+}
+
 } // namespace troupe

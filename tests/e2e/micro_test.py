@@ -59,6 +59,13 @@ class Micro(MachineTest):
         self.assertEqual(self.daemon.exec(self.vm, "cat", "/mnt/given/file").stdout, "from the host")
         self.daemon.lxc("config", "device", "remove", self.vm, "given")
 
+    def test_a_path_in_a_volume_is_shared(self):
+        self.daemon.troupe("storage", "volume", "create", "default", "parts")
+        self.daemon.troupe("config", "device", "add", self.vm, "part", "disk", "pool=default", "source=parts/a", "path=/mnt/part", "initial.uid=70")
+        self.assertEqual(self.daemon.exec(self.vm, "sh", "-c", "echo text >/mnt/part/file; stat -c %u /mnt/part").stdout, "70\n")
+        self.daemon.troupe("config", "device", "remove", self.vm, "part")
+        self.assertEqual(self.daemon.troupe("storage", "volume", "file", "pull", "default", "parts/a/file", "-").stdout, "text\n")
+
     def test_its_agent_gives_it_another_identity(self):
         """What a machine needs of its own that goes on from another's state."""
         other = "11111111-2222-4333-8444-555555555555"

@@ -11,10 +11,11 @@ import os
 import pathlib
 import signal
 import struct
+import subprocess
 import sys
 import tarfile
 
-from troupe_e2e import eventually, run
+from troupe_e2e import BIN, eventually, run
 
 ACCESS, DEFAULT, CAPABILITY = "system.posix_acl_access", "system.posix_acl_default", "security.capability"
 OWNERS = {"/": "0:0 755", "/root/owned": "1000:2000 6755", "/root/linked": "1000:2000 6755", "/root/symlink": "7:8 777"}
@@ -51,8 +52,6 @@ def attributes_of(member):
 
 
 class ShiftedPool:
-    pool = None
-
     def launch(self, word, *options, image="busybox"):
         name = self.daemon.name(word)
         self.addCleanup(self.daemon.delete, name, check=False)
@@ -281,6 +280,18 @@ class AttributeCases(ShiftedPool):
         self.check_attributes(isolated, "/mnt")
         self.assertEqual(self.daemon.exec(isolated, "ls", "-A", "/mnt").stdout.split(), ["d", "f"])
         self.assertIn("different ID map", self.daemon.lxc("start", first, check=False).stderr)
+
+    def test_paths_and_files_of_a_volume_have_the_guests_ids(self):
+        self.create_volume("parts")
+        name = self.launch("parts")
+        command = [BIN / "troupe", "storage", "volume", "file", "sftp", self.pool, "parts"]
+        with subprocess.Popen(command, env=self.daemon.env, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as session:
+            session.stdin.write(struct.pack(">IBI", 5, 1, 3))  # SSH_FXP_INIT
+            self.assertTrue(session.stdout.read(1))
+            self.daemon.troupe("config", "device", "add", name, "part", "disk", f"pool={self.pool}", "source=parts/a", "path=/mnt", "initial.uid=70")
+            eventually(session.poll, "the end of the session that has the IDs from before the shift")
+        self.daemon.troupe("storage", "volume", "file", "push", "-", self.pool, "parts/a/file", "--uid=5", "--gid=6", stdin="text")
+        self.assertEqual((self.owner(name, "/mnt"), self.owner(name, "/mnt/file")), ("70:0 711", "5:6 644"))
 
     def test_snapshots_copies_and_backups_of_a_volume_keep_the_guests_ids(self):
         self.create_volume("data")

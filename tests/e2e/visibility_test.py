@@ -313,6 +313,7 @@ class Visibility(DaemonTest):
             "NetworkForwards.get": each("name", names["forwards"]), "NetworkLoadBalancers.get": each("name", names["load-balancers"]),
             "Network.explain": [self.packet()], "Pools.get": [{"name": "default"}], "Pool.volume": each("type", names["volumes"], name="one"),
             "Bucket.keys": [{}], "Images.get": each("fingerprint", names["images"]), "Files.view": [{"path": "/"}], "Files.read": [{"path": "/file"}],
+            "VolumeFiles.view": [{"path": "/"}], "VolumeFiles.read": [{"path": "/file"}],
             "Identities.get": each("id", names["certificates"], method="tls"), "Certificates.get": each("fingerprint", names["certificates"]),
             "EventStream.history": [{"kind": kind, "name": name} for kind, name in entities],
             "EventStream.watch": each("subjects", ([], ["*.>"]), credits=10000),

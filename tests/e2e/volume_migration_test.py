@@ -240,6 +240,14 @@ class BetweenMembers(Volumes, ClusterTest):
         self.assertEqual((self.location(name), facts()), ("m3", before))
         self.assert_history_arrived("local", name)
 
+    def test_files_are_reached_through_other_members(self):
+        name = self.with_history()
+        self.m2.troupe("storage", "volume", "file", "push", "-", "default", f"{name}/note", stdin="text")
+        self.m3.troupe("storage", "volume", "move", f"default/{name}", f"default/{name}", "--destination-target=m2")
+        run("sftp", "-b", "-", "-D", f"{BIN / 'troupe'} storage volume file sftp default {name}", stdin="rename /note /renamed\n", env=self.m3.env)
+        self.assertEqual(self.m1.request("GET", f"{VOLUMES}/{name}/files?path=/renamed"), (200, b"text"))
+        self.assertIn("renamed", self.m1.troupe("bus", "call", f"pools.get(default).volume(custom,{name}).files.view(/)").stdout)
+
     def test_a_volume_that_is_needed_stays(self):
         name = self.with_file(b"stays")
         move = lambda to: self.refusal("POST", f"{VOLUMES}/{name}?target={to}", {"migration": True, "source": {"location": "m1"}})

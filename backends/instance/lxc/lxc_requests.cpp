@@ -33,12 +33,13 @@ void fill_root(schema::RootView::Builder to, const root_mount& root, const id_ra
 template <class Fill>
 outcome<job_request> make_file(const job_address& job, const file_root& root, const std::string& path,
                                Fill&& fill_body) {
-  auto stored = TRY(root.leader > 0 ? id_maps{} : disk_maps_of(root.root, false));
+  auto stored = TRY(root.leader > 0 ? id_maps{} : disk_maps_of(root.root, root.is_custom));
   return make(job, [&](auto request) {
     auto file = request.initFile();
     file.setLeader(root.leader);
     fill_root(file.initRoot(), root.root, root.ids, stored);
     file.getRoot().setShifted(!stored.uids.empty());
+    file.getRoot().setCustom(root.is_custom);
     file.setPath(path);
     fill_body(file);
   });

@@ -160,7 +160,7 @@ outcome<root_view> assemble_for_boot(const std::string& stage, schema::RootView:
 outcome<root_view> assemble_for_files(const std::string& stage, schema::RootView::Reader root, bool writable) {
   if (root.getLower().size() > 0)
     return enter_private_mounts(stage).and_then([&] { return mount_overlay(stage, root, false, writable); });
-  return root_view{text(root.getPath()) + "/rootfs"};
+  return root_view{text(root.getPath()) + (root.getCustom() ? "" : "/rootfs")};
 }
 
 } // namespace troupe::lxc
