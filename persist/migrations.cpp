@@ -101,7 +101,7 @@ const format_history& built_in_formats() {
   static std::vector<migration> all{std::begin(steps), std::end(steps)};
   static const auto history = [] {
     formats newest{.cluster = 10, .local = 6};
-    uint32_t last = 21; // see tenancy_format in actors/records/cluster_features.hpp
+    uint32_t last = 22; // see application_format in actors/records/cluster_features.hpp
     for (auto& kind : resource_kinds()) last = std::max(last, kind.since_format);
     // A format that only adds tables needs no step of its own.
     while (newest.cluster < last) all.push_back({scope::cluster, newest.cluster++, no_records});

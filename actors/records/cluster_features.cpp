@@ -3,6 +3,7 @@
 #include "actors/records/field_values.hpp"
 #include "actors/records/listener_records.hpp"
 #include "actors/records/member_parts.hpp"
+#include "actors/records/volume_records.hpp"
 #include "messages/config_key.hpp"
 #include "messages/job.capnp.h"
 #include "messages/placement.capnp.h"
@@ -96,6 +97,37 @@ bool has_sink_of_16(const write& one) {
   });
 }
 
+bool sets_any_key(const config_map& config, std::string_view patterns) {
+  return std::ranges::any_of(config,
+                             [&](auto& entry) { return !entry.second.empty() && matches_key(patterns, entry.first); });
+}
+
+template <class Schema>
+bool has_application_keys(const write& one) {
+  return sets_any_key(config_in(message<Schema>::from_bytes(one.value.value())),
+                      "oci. image.oci. boot.autorestart. health.exec volatile.container.oci");
+}
+
+template <class Schema>
+bool has_disks_of_22(const write& one) {
+  auto devices = message<Schema>::from_bytes(one.value.value()).read([](auto s) { return to_map(s.getDevices()); });
+  return std::ranges::any_of(devices, [](auto& entry) {
+    const auto& disk = entry.second;
+    return is_custom_disk(disk) && (!disk_source_of(disk).path.empty() || sets_any_key(disk, "initial."));
+  });
+}
+
+template <class Schema>
+bool has_initial_owner(const write& one) {
+  return sets_any_key(config_in(message<Schema>::from_bytes(one.value.value())), "initial. volume.initial.");
+}
+
+bool has_oci_digest(const write& one) {
+  return message<schema::ImageSpec>::from_bytes(one.value.value()).read([](schema::ImageSpec::Reader image) {
+    return sets_any_key(to_map(image.getProperties()), "oci.digest");
+  });
+}
+
 std::string driver_in(const write& pool) {
   return message<schema::PoolSpec>::from_bytes(*pool.value).read([](auto p) { return text(p.getDriver()); });
 }
@@ -161,6 +193,15 @@ constexpr cluster_feature cluster_features[] = {
      [](auto& one) {
        return config_in(message<schema::NetworkSpec>::from_bytes(*one.value)).contains("security.isolated");
      }},
+    {application_format, "A key of application containers", table::instances,
+     has_application_keys<schema::InstanceSpec>},
+    {application_format, "A key of application containers", table::profiles, has_application_keys<schema::ProfileSpec>},
+    {application_format, "An OCI image", table::images, has_oci_digest},
+    {application_format, "A disk with VOLUME/PATH or initial.*", table::instances,
+     has_disks_of_22<schema::InstanceSpec>},
+    {application_format, "A disk with VOLUME/PATH or initial.*", table::profiles, has_disks_of_22<schema::ProfileSpec>},
+    {application_format, "A key initial.*", table::custom_volumes, has_initial_owner<schema::VolumeSpec>},
+    {application_format, "A key volume.initial.*", table::pools, has_initial_owner<schema::PoolSpec>},
     {9, "core.bgp_asn", table::config, [](auto& one) { return one.key == "core.bgp_asn"; }},
 };
 

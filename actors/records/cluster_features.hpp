@@ -19,5 +19,7 @@ inline constexpr uint32_t handover_format = 19;
 inline constexpr uint32_t automation_format = 20;
 /// With the provider's rules and shares of a project, isolated bridges, and targets that name an instance.
 inline constexpr uint32_t tenancy_format = 21;
+/// Application containers and their images, paths in volumes, and the first owner of a volume.
+inline constexpr uint32_t application_format = 22;
 
 } // namespace troupe
