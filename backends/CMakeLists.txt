@@ -54,6 +54,9 @@ foreach(helper unpack pack convert)
   troupe_helper(troupe-${helper} image/main_troupe_${helper}.cpp USES archive_helper)
 endforeach()
 
+# Starts skopeo without permissions.
+troupe_helper(troupe-skopeo image/oci/main_troupe_skopeo.cpp)
+
 # Reads streams of btrfs send, confined to the new volume.
 troupe_helper(troupe-receive transfer/main_troupe_receive.cpp transfer/stream/helper/*.cpp USES archive_helper)
 
@@ -79,3 +82,15 @@ add_library(troupe-web MODULE web/module/web_transfer.cpp web/public_address.cpp
 target_link_libraries(troupe-web PRIVATE troupe_messages PkgConfig::curl)
 set_target_properties(troupe-sinks troupe-web PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_RUNTIME_OUTPUT_DIRECTORY}
   CXX_VISIBILITY_PRESET hidden)
+
+# The first process of an application container. Static, because an image need not have a C library.
+file(GLOB launcher CONFIGURE_DEPENDS instance/application/guest/*.cpp)
+add_executable(troupe-launch ${launcher} helper/worker_threads.cpp instance/frame.cpp storage/btrfs/btrfs_subvolumes.cpp
+  storage/file_copy.cpp storage/tree_copy.cpp storage/tree_remove.cpp instance/application/dhcp_message.cpp ../runtime/base/encoding.cpp ../runtime/base/uuid.cpp)
+troupe_unite(troupe-launch "${launcher}")
+troupe_without_sanitizer(troupe-launch)
+add_dependencies(troupe-launch troupe_messages)
+find_library(btrfsutil_static libbtrfsutil.a REQUIRED)
+target_link_libraries(troupe-launch PRIVATE troupe_flags $<TARGET_FILE:troupe_messages> ${capnp_static} ${kj_static} ${btrfsutil_static})
+target_compile_options(troupe-launch PRIVATE -ffunction-sections)
+target_link_options(troupe-launch PRIVATE -s -static -Wl,--gc-sections)

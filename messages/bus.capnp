@@ -20,6 +20,7 @@ using Node = import "/capnp/schema.capnp".Node;
 using Acl = import "network_acl.capnp";
 using Act = import "actors.capnp";
 using App = import "apply.capnp";
+using Application = import "application.capnp";
 using Bak = import "backup.capnp";
 using Bkt = import "storage_bucket.capnp";
 using Cert = import "certificate.capnp";
@@ -584,6 +585,8 @@ interface Instance extends(Handle(Instance)) {
   setUefiVariables @44 (variables :Inst.UefiVariables, etag :Text);   # replaces all; the VM must be stopped
   export         @45 (options :Bak.BackupsPost, to :ByteStream);   # packs a backup into the stream, and stores none
   usage          @46 (range :Text) -> Ovw.UsageHistory $reads;
+  updateImage    @47 Application.UpdateApplication -> InstanceChange;
+  output         @48 (after :Text, wait :Bool) -> Application.InstanceOutput $reads;   # the console log after that cursor
 }
 struct Sending { operation @0 :Operation; secrets @1 :List(Json.KeyValue) $Json.map; }
 struct BackupView { spec @0 :Bak.BackupSpec; size @1 :UInt64; etag @2 :Text; }   # size: bytes

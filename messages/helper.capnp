@@ -57,6 +57,7 @@ struct StartJob {
   mounts   @5 :List(MountView);
   nodes    @6 :List(NodeView);
   lxcfs    @7 :UInt64;                # the tree of its files that the container sees, 0: none; with the shelf's descriptor
+  isApplication @8 :Bool;
   struct BootFile { path @0 :Text; content @1 :Data; createOnly @2 :Bool; }
 }
 

@@ -18,6 +18,7 @@ struct dhcp_host {
   std::string hwaddr;     // empty in a list: what is written of it is damaged; write it again or remove it
   std::string hostname;   // DNS name, one label; wins over what the client calls itself; empty: no name
   std::string ipv4, ipv6; // fixed addresses, usually empty
+  std::vector<std::string> aliases = {}; // further DNS names of the fixed IPv4 address
 };
 
 enum class lease_kind : uint8_t { dynamic, fixed, gateway };

@@ -1,5 +1,6 @@
 #include "actors/archives/hook_step.hpp"
 
+#include "actors/config/application.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/location.hpp"
 #include "backends/host/replace_file.hpp"
@@ -21,13 +22,11 @@ std::string hook_marker(const services& with, const std::string& operation) {
 }
 
 exec_plan hook_command(const config_map& config, const std::string& script) {
-  constexpr std::string_view prefix = "environment.";
   exec_plan out{
       .command = {"/bin/sh", "-c", script},
       .environment = {{"PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}, {"HOME", "/root"}},
       .cwd = "/"};
-  for (const auto& [key, value] : config)
-    if (key.starts_with(prefix)) out.environment[key.substr(prefix.size())] = value;
+  for (const auto& [key, value] : environment_in(config)) out.environment[key] = value;
   return out;
 }
 

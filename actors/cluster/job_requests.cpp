@@ -1,5 +1,6 @@
 #include "actors/cluster/job_requests.hpp"
 
+#include "actors/cluster/application_update.hpp"
 #include "actors/cluster/evacuation.hpp"
 #include "actors/cluster/follower.hpp"
 #include "actors/cluster/healing.hpp"
@@ -266,6 +267,7 @@ outcome<void> resume_job(job_context& job) {
   auto [kind, entity, metadata] = job.operation().read([](schema::Operation::Reader op) {
     return std::tuple{text(op.getKind()), text(op.getEntity()), try_parse_json(view(op.getMetadata()))};
   });
+  if (kind == application_update_kind) return resume_application_update(job);
   bool is_member = is_clustered(job.records());
   if (kind == "cluster.found" || kind == "cluster.join") {
     if (!is_member) return job_interrupted(); // the token came with the request

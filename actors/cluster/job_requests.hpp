@@ -3,6 +3,7 @@
 #include "actors/cluster/member_work.hpp"
 #include "actors/cluster/move_plans.hpp"
 #include "actors/cluster/moves.hpp"
+#include "actors/operations/consequences.hpp"
 
 namespace troupe {
 
@@ -14,6 +15,8 @@ struct job_request {
   begin_live operation; // its metadata has what `resume_job` needs
   move_plan plan;       // for a forecast
   job_body run;
+  std::vector<saga_step> steps = {}; // these two are for the forecast of a job that moves nothing
+  consequences effects = {};
 };
 
 /// The steps of a server that founds or joins a cluster.

@@ -1,5 +1,6 @@
 #include "actors/cluster/moves.hpp"
 
+#include "actors/cluster/application_update.hpp"
 #include "actors/cluster/departure.hpp"
 #include "actors/cluster/instance_move.hpp"
 #include "actors/cluster/job_requests.hpp"
@@ -31,13 +32,15 @@ struct moves_data {
 using moves_ptr = std::shared_ptr<moves_data>;
 
 consequences consequences_of_job(const services& with, const job_request& request) {
+  if (!request.effects.empty()) return request.effects;
   return consequences_of(with.db.read(), {.before = steps_of_plan(request.plan)});
 }
 
 operation_record forecast_of(const services& with, const job_request& request) {
   auto& live = request.operation;
-  saga shown{live.kind,   live.description, live.head, live.resources,
-             live.entity, live.metadata,    true,      steps_of_plan(request.plan)};
+  saga shown{
+      live.kind,   live.description, live.head, live.resources,
+      live.entity, live.metadata,    true,      request.steps.empty() ? steps_of_plan(request.plan) : request.steps};
   auto records = with.db.read();
   auto refusals = refusals_of_plan(request.plan);
   return changed(make_forecast(shown, make_operation_id(own_member(records)), own_name(records, {}), records),
@@ -69,6 +72,9 @@ void start_job(const moves_ptr& me, outcome<job_request> request,
   if (live.entity.starts_with("cluster") &&
       std::ranges::count(me->jobs->active(), live.entity, &job_set::active_job::entity) > 0)
     return then(fail(fault::busy, why_busy(live.kind)));
+  if (live.kind == application_update_kind &&
+      std::ranges::count(me->jobs->active(), live.entity, &job_set::active_job::entity) > 0)
+    return then(fail(fault::busy, "The instance is already being updated, moved or copied"));
   me->jobs->begin(live, request->run, then);
 }
 
@@ -85,6 +91,18 @@ answers<operation_record> begin_rebalancing(const moves_ptr& me, const envelope<
     start_job(me, plan.map([&](auto& found) { return rebalancing_job(found, head); }),
               [promise](const outcome<operation_record>& record) { answer(promise, record); });
   });
+  return promise;
+}
+
+answers<operation_record> begin_update(const moves_ptr& me, const update_application& update) {
+  auto question = question_before(me->with.db.read(), update);
+  if (!question) return question.error();
+  auto promise = promise_of(me->self);
+  auto begin = [me, update, promise](const outcome<void>& known) {
+    start_job(me, known.and_then([&] { return plan_job(me->with.db.read(), update); }),
+              [promise](const outcome<operation_record>& record) { answer(promise, record); });
+  };
+  *question ? ask<void>(me->self, me->with.find(role::images), **question, begin) : begin({});
   return promise;
 }
 
@@ -172,6 +190,7 @@ caf::behavior moves(caf::event_based_actor* self, services& with) {
       [me](const envelope<schema::ClusterMemberStatePost>& request) {
         return begin_job(me, plan_job(me->with, request));
       },
+      [me](const update_application& request) { return begin_update(me, request); },
       [me](const heal_member& request) { return begin_job(me, plan_job(me->with, request)); },
       [me](const create_volume& request) { return begin_volume_copy(me, request); },
       [me](const envelope<schema::RebalancePost>& request) { return begin_rebalancing(me, request); },

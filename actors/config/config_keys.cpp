@@ -1,5 +1,6 @@
 #include "actors/config/config_keys.hpp"
 
+#include "actors/config/application.hpp"
 #include "actors/config/device_options.hpp"
 #include "actors/config/instance_kinds.hpp"
 #include "actors/config/snapshot_pattern.hpp"
@@ -183,7 +184,9 @@ outcome<void> check_running_change(const expansion& before, const expansion& aft
 std::vector<std::string> changes_at_restart(const expansion& before, const expansion& after) {
   std::vector<std::string> out;
   for (auto& key : differences(before.config, after.config))
-    if (auto row = find_instance_key(key); row && row->when == applies::at_restart) out.push_back(key);
+    if (auto row = find_instance_key(key);
+        row && (row->when == applies::at_restart || (is_application(after.config) && key.starts_with("environment."))))
+      out.push_back(key);
   return out;
 }
 

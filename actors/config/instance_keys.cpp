@@ -1,7 +1,10 @@
+#include "actors/config/application.hpp"
 #include "actors/config/config_keys.hpp"
 #include "actors/config/health_probes.hpp"
 #include "actors/config/instance_kinds.hpp"
 #include "actors/records/names.hpp"
+#include "net/cidr.hpp"
+#include "runtime/base/shell_words.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -18,8 +21,7 @@ constexpr std::string_view no_stateful = no_container_states,
                            no_nvidia = "add a gpu device with a CDI name instead, such as id=nvidia.com/gpu=all",
                            no_scheduling = "it would let an instance monopolize the host's CPUs",
                            no_bpf_calls = "BPF programs of instances are not loaded into the host's kernel",
-                           no_bpf = "BPF is not delegated", no_oci = "OCI images are not supported",
-                           of_incus = "it is a key of Incus";
+                           no_bpf = "BPF is not delegated", of_incus = "it is a key of Incus";
 
 // Keys that tenants may set, by when they apply.
 constexpr key_traits live{.tenant_safe = true}, next_start{.when = applies::at_restart, .tenant_safe = true};
@@ -51,6 +53,35 @@ constexpr value_form http_probe{.json_type = "string", .words = "an HTTP URL", .
                                   return parse_http_probe(value).map([](auto&&) {});
                                 }};
 
+bool is_loose_host_name(std::string_view name) {
+  return !name.empty() && name.size() <= 200 && !name.starts_with('.') &&
+         lower(name).find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789._-") == name.npos;
+}
+
+bool is_ip_address(std::string_view text) { return parse_ip(text).has_value(); }
+
+bool is_hosts_entry(std::string_view entry) {
+  auto parts = split(entry, '=');
+  return parts.size() == 2 && is_loose_host_name(parts[0]) && (parts[1] == "host-gateway" || is_ip_address(parts[1]));
+}
+
+template <bool (*is_item)(std::string_view)>
+bool is_list_of(std::string_view value) {
+  return value.size() <= 8192 && std::ranges::all_of(words_of(value), is_item);
+}
+
+constexpr value_form command_words{
+    "string", "words that are quoted as for a shell",
+    [](std::string_view value) { return value.find('\0') == value.npos && shell_split(value).has_value(); }, true};
+constexpr value_form signal_name{"string", "a signal such as SIGQUIT",
+                                 [](std::string_view value) { return parse_signal(value).has_value(); }};
+constexpr value_form guest_host_name{
+    "string", "a host name", [](std::string_view value) { return value.size() <= 64 && is_loose_host_name(value); }};
+constexpr value_form host_names{"string", "DNS names, separated by commas", is_list_of<is_loose_host_name>};
+constexpr value_form ip_addresses{"string", "IP addresses, separated by commas", is_list_of<is_ip_address>};
+constexpr value_form hosts_entries{"string", "NAME=IP or NAME=host-gateway, separated by commas",
+                                   is_list_of<is_hosts_entry>};
+
 // clang-format off
 constexpr config_key instance_rows[] = {
     {"agent.nic_config", forms::boolean, "false",
@@ -59,7 +90,10 @@ constexpr config_key instance_rows[] = {
     {"backups.hook.after", forms::lines, "", "Shell command that a backup job runs in the guest after its snapshot", live},
     {"backups.hook.before", forms::lines, "", "Shell command that a backup job runs in the guest before its snapshot", live},
     {"boot.autorestart", forms::boolean, "false",
-     "Restart the instance after an unexpected exit, up to ten times a minute", live},
+     "Restart the instance after an unexpected exit, up to ten times a minute. An application has growing pauses instead", live},
+    {"boot.autorestart.condition", forms::text, "any", "With failure, a poweroff or the exit status 0 causes no restart",
+     {.tenant_safe = true, .choices = "any failure"}},
+    {"boot.autorestart.retries", forms::range<1, 1000>, "", "Applications: the most restarts in a row, each after a run of less than ten seconds", live},
     {"boot.autostart", forms::boolean, "",
      "Start the instance at host boot. If unset, it starts if it was running at shutdown", live},
     {"boot.autostart.delay", forms::whole, "0", "Seconds to wait before instances of a lower priority start", live},
@@ -90,6 +124,7 @@ constexpr config_key instance_rows[] = {
      {.tenant_safe = true, .choices = "live restart never"}},
     {"environment.*", forms::text, "", "Environment variable for exec, and for init from the next start", live},
     {"health.command", forms::lines, "", "Probe: a shell command that has to exit with 0 in the guest", live},
+    {"health.exec", command_words, "", "Probe: a program with its arguments, which needs no shell in an application container", live},
     {"health.http", http_probe, "", "Probe: a URL such as http://localhost:8080/ready, requested from within the guest", live},
     {"health.interval", forms::range<1, 86400>, "10", "Seconds between two probes", live},
     {"health.restart", forms::boolean, "false", "Restart the instance when it is unhealthy", live},
@@ -151,7 +186,25 @@ constexpr config_key instance_rows[] = {
     {"nvidia.require.cuda", forms::text, "", "Required CUDA version", refused(no_nvidia)},
     {"nvidia.require.driver", forms::text, "", "Required driver version", refused(no_nvidia)},
     {"nvidia.runtime", forms::boolean, "", "Pass the host's NVIDIA libraries in", refused(no_nvidia)},
-    {"oci.*", forms::text, "", "Settings of an OCI image", refused(no_oci)},
+    {"oci.command", command_words, "", "Applications: the arguments after the entrypoint; '' for none", next_start},
+    {"oci.cwd", forms::line, "", "Applications: the working directory", next_start},
+    {"oci.dns.aliases", host_names, "", "Applications: further DNS names on its managed bridges", restricted(lowlevel)},
+    {"oci.dns.domain", guest_host_name, "", "Applications: the first search domain", next_start},
+    {"oci.dns.nameservers", ip_addresses, "", "Applications: DNS servers instead of those from DHCP", next_start},
+    {"oci.dns.search", host_names, "", "Applications: search domains instead of those from DHCP", next_start},
+    {"oci.empty_environment", forms::line, "", "Applications: variables that are set to the empty string, separated by commas", next_start},
+    {"oci.entrypoint", command_words, "", "Applications: the program and its first arguments. It also replaces the image's command", next_start},
+    {"oci.gid", forms::owner_id, "", "Applications: the group ID, unless oci.user is set", next_start},
+    {"oci.groups", forms::line, "", "Applications: supplementary groups, separated by commas", next_start},
+    {"oci.healthcheck", forms::boolean, "true", "Applications: whether the image's health check runs", live},
+    {"oci.hostname", guest_host_name, "", "Applications: the host name, instead of the instance's name", next_start},
+    {"oci.hosts", hosts_entries, "", "Applications: further entries of /etc/hosts", next_start},
+    {"oci.init", forms::boolean, "false", "Applications: whether process 1 is an init that reaps processes and forwards signals", next_start},
+    {"oci.stdin", forms::boolean, "true", "Applications: whether the standard input is the console, or else /dev/null", next_start},
+    {"oci.stop_signal", signal_name, "", "Applications: the signal of a clean stop", live},
+    {"oci.stop_timeout", forms::range<0, 86400>, "10", "Applications: seconds from the stop signal until the container is killed", live},
+    {"oci.uid", forms::owner_id, "", "Applications: the user ID, unless oci.user is set", next_start},
+    {"oci.user", forms::line, "", "Applications: USER or USER:GROUP, as names or IDs", next_start},
     {"placement.group", placement_group_name, "", "The placement group of the instance, in its project", live},
     {"placement.members", member_list, "", "The cluster members that may have the instance; ! excludes. Empty: all",
      {.rule = "restricted.cluster.target"}},

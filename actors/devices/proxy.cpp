@@ -1,3 +1,4 @@
+#include "actors/config/application.hpp"
 #include "actors/devices/host_device.hpp"
 #include "net/proxy_address.hpp"
 #include "runtime/process.hpp"
@@ -20,7 +21,7 @@ constexpr device_kind_spec proxy_kinds[] = {
 // clang-format off
 constexpr config_key proxy_options[] = {
     {"bind", forms::text, "host", "The side that listens", {.choices = "host container guest instance"}},
-    {"connect", proxy_endpoint, "", "Address to connect to, on the other side", {.required = true}},
+    {"connect", proxy_endpoint, "", "Address to connect to, on the other side. In an application container, 0.0.0.0 is its first NIC", {.required = true}},
     {"gid", forms::whole, "0", "Group of a listening unix socket"},
     {"listen", proxy_endpoint, "", "Address to listen on", {.required = true}},
     {"mode", forms::mode, "0644", "Mode of a listening unix socket"},
@@ -45,7 +46,9 @@ std::vector<std::string> proxy_command(const host_device& it) {
   return {std::filesystem::read_symlink("/proc/self/exe").parent_path().string() + "/troupe-proxy",
           it.with.dir.path + " " + who.key + " " + it.name, // identifies the process for adoption
           std::to_string(who.leader),
-          option("bind") == "host" ? "host" : "inside",
+          option("bind") != "host"              ? "inside"
+          : is_application(it.change.to.config) ? "application"
+                                                : "host",
           option("listen"),
           option("connect"),
           it.is("proxy_protocol") ? "header" : "plain",

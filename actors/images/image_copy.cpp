@@ -15,7 +15,7 @@ namespace {
 outcome<void> check_copy(const snapshot& records, const copy_image& request) {
   if (request.place.what.name.empty() && request.place.protocol != "direct")
     return fail(fault::invalid, "The image must be given by alias or fingerprint");
-  if (request.auto_update && !request.place.secret.empty())
+  if (request.auto_update && (!request.place.secret.empty() || !request.place.credentials.empty()))
     return fail(fault::invalid, "An image that is not public on its server cannot be updated automatically");
   if (auto good = check_text("filename", request.filename); !good) return good;
   for (auto& [key, value] : request.properties)
@@ -82,7 +82,7 @@ copy_image copy_of(const snapshot& records, schema::ImagesPost::Reader post, std
 }
 
 find_remote_image question_of(const copy_image& request) {
-  return {in_project_asked(request.head, request.asked), request.place};
+  return {in_project_asked(request.head, request.asked), request.place, request.place.protocol == "oci"};
 }
 
 outcome<std::shared_ptr<saga>> plan_copy(const services& with, const copy_image& request) {

@@ -3,6 +3,7 @@
 #include "actors/config/inherited_setting.hpp"
 #include "actors/images/remote_place.hpp"
 #include "actors/storage/disk_room.hpp"
+#include "backends/image/oci/registry.hpp"
 
 #include <cmath>
 #include <cstdio>
@@ -91,6 +92,28 @@ outcome<image_upload> open_known(services& with, const found_image& found, const
   return fail(fault::not_found, "No project has this image from that server");
 }
 
+// Only the project's own images: a manifest could else name the digest of another tenant's private layer.
+oci::stored_archives archives_of_project(services& with, const std::string& project) {
+  return [&with, prefix = project + '/'](const auto& visit) {
+    std::vector<std::string> fingerprints;
+    with.db.read().scan(table::images, prefix, [&](std::string_view key, std::string_view) {
+      fingerprints.emplace_back(key.substr(prefix.size()));
+      return true;
+    });
+    for (const auto& each : fingerprints)
+      if (auto files = with.image_files.open(each, false)) visit(files->front());
+  };
+}
+
+outcome<image_upload> download_files(services& with, const found_image& found, const image_place& place,
+                                     const std::string& project, const progress_sink& progress,
+                                     const cancel_token& stop) {
+  const auto space = room_for_image(with.db.read(), project);
+  if (place.protocol != "oci") return fetch_image(found, place, with.dir.spool, space, progress, stop);
+  auto digest = found.read([](auto image) { return text(image.getSpec().getFingerprint()); });
+  return oci::pull(place, {digest, with.dir.spool, space, archives_of_project(with, project)}, progress, stop);
+}
+
 // The operation that brings an image is a part of the one that wanted it first.
 std::shared_ptr<const header> part_of(const step_act& first) {
   auto out = std::make_shared<header>(*first.head);
@@ -116,7 +139,7 @@ progress_sink now_and_then(progress_sink tell) {
   };
 }
 
-outcome<import_image> download_of(services& with, const step_act& wanted,
+outcome<import_image> download_of(services& with, const step_act& wanted, const std::string& credentials,
                                   std::function<void(const operation_progress&)> tell) {
   auto records = with.db.read();
   auto found = answer_at(records, std::string{wanted.arg("answer")});
@@ -129,6 +152,7 @@ outcome<import_image> download_of(services& with, const step_act& wanted,
   auto route = route_to(records, *wanted.head, place, trusted || may_ask_anybody(*wanted.head));
   if (!route) return tl::unexpected{route.error()};
   place.by = std::move(*route);
+  place.credentials = credentials;
 
   import_image out;
   out.head = part_of(wanted);
@@ -138,7 +162,7 @@ outcome<import_image> download_of(services& with, const step_act& wanted,
   *out.size = found->read([](auto i) { return static_cast<uint64_t>(i.getSpec().getSize()); });
   out.tell = told_transfer();
   bool updates = is_true(inherited_setting(records, out.head->project, "images.auto_update_cached")) &&
-                 place.secret.empty() && place.protocol != "direct";
+                 place.secret.empty() && place.protocol != "direct" && place.protocol != "oci";
   out.found = changed(*found, [&](schema::FoundImage::Builder image) { image.getSpec().setAutoUpdate(updates); });
   out.make = [&with, place = place, found = *found, files = out.upload, text = out.tell, tell,
               home = out.head->project](const progress_sink& progress, cancel_token* stop) -> outcome<image_facts> {
@@ -147,7 +171,7 @@ outcome<import_image> download_of(services& with, const step_act& wanted,
       tell(text(done, total));
     });
     auto came = open_known(with, found, place);
-    if (!came) came = fetch_image(found, place, with.dir.spool, room_for_image(with.db.read(), home), both, *stop);
+    if (!came) came = download_files(with, found, place, home, both, *stop);
     if (!came) return tl::unexpected{came.error()};
     *files = std::move(*came);
     return check_promise(with.image_files.inspect(*files, nullptr, stop), found, place);

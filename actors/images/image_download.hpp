@@ -6,7 +6,7 @@ namespace troupe {
 
 /// What the IMAGES actor imports for a step "image.fetch": the image of that answer, downloaded. `tell` hears how far
 /// it is, on any thread, a few times a second.
-outcome<import_image> download_of(services& with, const step_act& wanted,
+outcome<import_image> download_of(services& with, const step_act& wanted, const std::string& credentials,
                                   std::function<void(const operation_progress&)> tell);
 
 /// How far a transfer that begins now is, as LXD's clients show it: "45% of 380.2MB (12.3MB/s, 17s left)".

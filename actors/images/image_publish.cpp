@@ -92,7 +92,14 @@ outcome<std::string> metadata_of(const root_mount& volume, const publish_image& 
       out["properties"] = to_map(from.getProperties());
       out["templates"] = templates_of(from);
     });
-  if (request.properties) out["properties"] = *request.properties;
+  if (request.properties) { // an application cannot start without those of its program
+    auto kept = out.value("properties", config_map{});
+    std::erase_if(kept, [](auto& entry) {
+      return !entry.first.starts_with("oci.") && (entry.first != "type" || entry.second != "oci");
+    });
+    for (const auto& [key, value] : *request.properties) kept.insert_or_assign(key, value);
+    out["properties"] = kept;
+  }
   if (request.expires_at > 0) out["expiry_date"] = seconds_of_time(request.expires_at);
   return yaml_of_json(out);
 }

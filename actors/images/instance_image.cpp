@@ -63,6 +63,22 @@ std::string architecture_of_original(const snapshot& records, const std::string&
   return spec ? spec->read(of) : "";
 }
 
+// Where an update looks for a newer image: a registry, or an alias of this server.
+void add_origin(config_map& to, const std::optional<image_place>& named, schema::ImageSpec::Reader image,
+                std::string_view alias) {
+  std::erase_if(to, [](auto& entry) {
+    return has_word("image.oci.server image.oci.reference image.oci.certificate", entry.first);
+  });
+  auto from = named ? *named : place_of(image);
+  if (!named && !alias.empty())
+    to.emplace("image.oci.reference", alias);
+  else if (from.protocol == "oci")
+    to.insert({{"image.oci.server", from.server},
+               {"image.oci.reference", from.what.name},
+               {"image.oci.certificate", from.by.certificate}});
+  std::erase_if(to, [](auto& entry) { return entry.second.empty(); });
+}
+
 const char* emulation_hint(std::string_view architecture, schema::InstanceType type) {
   bool can_emulate =
       type == schema::InstanceType::VIRTUAL_MACHINE && qemu::find_architecture(canonical_architecture(architecture));
@@ -131,6 +147,8 @@ outcome<chosen_image> choose_image(const snapshot& records, const std::string& p
     chosen_image chosen{text(i.getFingerprint()), {}, profiles_of_image(records, project, i), {}, *architecture};
     for (auto& [key, value] : to_map(i.getProperties()))
       if (auto name = "image." + key; find_instance_key(name)) chosen.properties.emplace(name, value);
+    if (get(chosen.properties, "image.type") == "oci")
+      add_origin(chosen.properties, elsewhere, i, view(source.getAlias()));
     if (elsewhere) chosen.fetch = fetch_step(records, home, answer_key(*elsewhere));
     return chosen;
   });

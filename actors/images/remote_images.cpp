@@ -64,6 +64,15 @@ bool remote_images::is_known(const snapshot& records, const find_remote_image& r
   return age < (here ? hours * hour_ns : same_moment_ns);
 }
 
+// For the download that follows the question.
+void remote_images::keep_credentials(const image_place& place) {
+  auto key = answer_key(place);
+  std::weak_ptr kept = credentials_[key] = std::make_shared<std::string>(place.credentials);
+  send_later(self_, std::chrono::minutes{10}, resume{[this, key, kept] {
+               if (!kept.expired()) credentials_.erase(key);
+             }});
+}
+
 answers<void> remote_images::find(const find_remote_image& request) {
   auto promise = promise_of(self_);
   find(request, [promise](const outcome<void>& known) { answer(promise, known); });
@@ -76,6 +85,7 @@ void remote_images::find(const find_remote_image& request, on_answer then) {
   bool trusted = request.trusted || may_ask_anybody(*request.head);
   auto route = route_to(records, *request.head, request.place, trusted);
   if (!route) return then(tl::unexpected{route.error()});
+  if (!request.place.credentials.empty()) keep_credentials(request.place);
   if (is_known(records, request, trusted)) return then({});
   auto key = answer_key(request.place) + (trusted ? "" : " by a tenant");
   auto& asked = questions_[key];
@@ -87,8 +97,8 @@ void remote_images::find(const find_remote_image& request, on_answer then) {
   bool newest = request.anew || inherited_number(records, home, "images.auto_update_interval") == 0;
   on_thread_for(
       request.head->project, threads_, self_,
-      [place, trusted, newest, lists = lists_, stop = asked.stop]() -> outcome<found_image> {
-        auto answer = ask_image_server(place, {*lists, *stop, newest});
+      [place, trusted, newest, lists = lists_, stop = asked.stop, spool = with_.dir.spool]() -> outcome<found_image> {
+        auto answer = ask_image_server(place, {*lists, *stop, newest, spool});
         return answer ? with_source(*answer, place, trusted) : answer;
       },
       [this, request, key](const outcome<found_image>& answer) { take_answer(request, key, answer); });
@@ -135,7 +145,8 @@ void remote_images::begin(const std::string& image) {
   auto tell = [this, image, back = handle_of(self_)](const operation_progress& progress) {
     post(back, resume{[this, image, progress] { tell_waiters(image, progress); }});
   };
-  auto wanted = download_of(with_, *load.first, tell);
+  auto given = credentials_.find(load.first->arg("answer"));
+  auto wanted = download_of(with_, *load.first, given == credentials_.end() ? "" : *given->second, tell);
   if (!wanted) return answer_waiters(image, wanted.error());
   ask<operation_record>(self_, handle_of(self_), std::move(*wanted),
                         [this, image](const outcome<operation_record>& begun) {

@@ -52,6 +52,7 @@ private:
     bool cancelled = false;
   };
 
+  void keep_credentials(const image_place& place);
   bool is_known(const snapshot& records, const find_remote_image& request, bool trusted) const;
   void take_answer(const find_remote_image& request, const std::string& key, const outcome<found_image>& answer);
   void answer_all(const std::string& key, const outcome<void>& result);
@@ -67,7 +68,8 @@ private:
   blocking_pool& threads_;
   std::shared_ptr<list_cache> lists_;
   std::map<std::string, question> questions_; // by the answer's key, and by who may ask
-  std::map<std::string, download> downloads_; // by PROJECT/FINGERPRINT
+  std::map<std::string, std::shared_ptr<std::string>, std::less<>> credentials_; // by the answer's key
+  std::map<std::string, download> downloads_;                                    // by PROJECT/FINGERPRINT
 };
 
 } // namespace troupe

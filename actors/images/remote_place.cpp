@@ -7,6 +7,7 @@
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
 #include "messages/architecture_table.hpp"
+#include "messages/percent.hpp"
 #include "messages/rights.hpp"
 #include "runtime/base/sha256.hpp"
 #include "runtime/base/text.hpp"
@@ -26,6 +27,23 @@ std::string wanted_architecture(const snapshot& records, std::string_view projec
 
 std::string or_lxd(std::string_view protocol) { return std::string{protocol.empty() ? "lxd" : protocol}; }
 
+// A registry's answer may depend on credentials, so each project has its own.
+image_place with_registry_access(image_place place, std::string_view project) {
+  if (place.protocol != "oci") return place;
+  place.project = project;
+  place.secret.clear();
+  if (place.what.type.empty()) place.what.type = "container";
+  auto& url = place.server;
+  if (auto end = url.rfind('@'); end != url.npos) {
+    const size_t begin = url.starts_with("https://") || url.starts_with("http://") ? url.find("//") + 2 : 0;
+    auto given = url.substr(begin, end - begin);
+    place.credentials = percent_decoded(given).value_or(given);
+    url.erase(begin, end + 1 - begin);
+  }
+  while (url.ends_with('/')) url.pop_back();
+  return place;
+}
+
 } // namespace
 
 std::optional<image_place> place_of(const snapshot& records, std::string_view project,
@@ -36,7 +54,7 @@ std::optional<image_place> place_of(const snapshot& records, std::string_view pr
   out.what = {text(source.getAlias().size() ? source.getAlias() : source.getFingerprint()), std::string{word_of(type)},
               wanted_architecture(records, project)};
   out.by.certificate = text(source.getCertificate());
-  return out;
+  return with_registry_access(std::move(out), project);
 }
 
 image_place place_of(const snapshot& records, std::string_view project, schema::ImagesPost::Source::Reader source) {
@@ -48,7 +66,7 @@ image_place place_of(const snapshot& records, std::string_view project, schema::
   out.what = {text(source.getFingerprint().size() ? source.getFingerprint() : source.getAlias()),
               text(source.getImageType()), wanted_architecture(records, project)};
   out.by.certificate = text(source.getCertificate());
-  return out;
+  return with_registry_access(std::move(out), project);
 }
 
 image_place place_of(schema::ImageSpec::Reader image) {
@@ -76,6 +94,9 @@ outcome<web_route> route_to(const snapshot& records, const header& head, const i
   for (auto& host : words_of(project_value_of(rules, "restricted.images.servers")))
     out.known_hosts.push_back(web_authority(host));
   auto& known = out.known_hosts;
+  if (known.empty() && place.protocol == "oci") // skopeo cannot be kept from private addresses
+    return fail(fault::forbidden,
+                "Project \"" + head.project + "\" may only use the registries that restricted.images.servers lists");
   if (known.empty() || std::find(known.begin(), known.end(), web_authority(place.server)) != known.end()) return out;
   return fail(fault::forbidden, "Image server " + shown_web_url(place.server) + " is not allowed in project \"" +
                                     head.project + "\" (restricted.images.servers=" +

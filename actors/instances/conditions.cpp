@@ -32,7 +32,9 @@ config_map boot_keys_of(const config_map& config) {
 void update_pending_restart(const instance_ptr& me, const config_map& config) {
   if (!me->status.read([](auto s) { return s.hasBootKeys(); })) return;
   auto booted = me->status.read([](auto s) { return to_map(s.getBootKeys()); });
-  auto keys = changes_at_restart({.config = booted}, {.config = boot_keys_of(config)});
+  auto wanted = boot_keys_of(config);
+  wanted.emplace("image.type", get(config, "image.type")); // decides which keys count
+  auto keys = changes_at_restart({.config = booted}, {.config = wanted});
   if (keys == me->status.read([](auto s) { return to_vector(s.getConditions().getPendingRestart()); })) return;
   change_conditions(me, [&](conditions_builder c) { fill(c.initPendingRestart(count(keys)), keys); });
   keys.empty() ? add_condition_event(me, "instance-restart-unneeded")

@@ -1,11 +1,14 @@
 #include "actors/instances/health_monitor.hpp"
 
+#include "actors/config/application.hpp"
 #include "actors/config/config_keys.hpp"
 #include "actors/config/health_probes.hpp"
 #include "actors/instances/conditions.hpp"
 #include "actors/instances/instance_adapt.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "backends/instance/application/launch_paths.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/shell_words.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/keyed_work.hpp"
 
@@ -19,7 +22,7 @@ namespace troupe {
 struct health_monitor {
   using clock = std::chrono::steady_clock;
 
-  config_map keys;                        // health.* and environment.*
+  config_map keys;                        // those that its probes depend on
   clock::time_point since = clock::now(); // of its present health
   unsigned failures = 0;
   bool is_restarting = false, was_paused = false; // the latter: since the last probe began
@@ -30,26 +33,48 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr const char* probe_keys[] = {"health.tcp", "health.http", "health.command"};
+constexpr const char* probe_keys[] = {"health.tcp", "health.http", "health.command", "health.exec"};
 // A signal reaches only the command itself, and the children of late probes would pile up.
-constexpr const char* killable_probe = R"(trap 'kill -9 -$$' TERM; /bin/sh -c "$0" & wait $!)";
+constexpr const char* killable_probe = R"(trap 'kill -9 -$$' TERM; "$0" "$@" & wait $!)";
 constexpr int64_t unhealthy_stop_seconds = 30;
 constexpr auto stable_health_time = 10min; // then the delay between restarts begins at zero again
 
 unsigned health_setting(const config_map& keys, const std::string& key) {
-  return parse_number<unsigned>(get(keys, key)).value_or(*parse_number<unsigned>(find_instance_key(key)->fallback));
+  const auto* row = find_instance_key(key);
+  auto value = get(keys, key); // an image's value has not been validated
+  return parse_number<unsigned>(is_well_formed(*row->form, value) ? value : "")
+      .value_or(*parse_number<unsigned>(row->fallback));
+}
+
+// An application's probe runs as its user, and in its working directory.
+outcome<exec_plan> probe_command(const config_map& keys, const std::string& key) {
+  auto script = keys.at(key);
+  std::erase(script, '\r');
+  std::vector<std::string> words{"/bin/sh", "-c", script};
+  if (key == "health.exec") words = TRY(shell_split(script));
+  exec_plan plan{{"/bin/sh", "-c", killable_probe}, environment_in(keys)};
+  plan.environment.emplace(
+      "PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin:/run/current-system/sw/bin");
+  if (is_application(keys))
+    plan.command = {launch::program_path, keys.at("oci.user"), std::string{get(keys, "oci.groups")},
+                    keys.at("oci.cwd")};
+  else
+    plan.environment.emplace("HOME", "/root");
+  plan.command.insert(plan.command.end(), words.begin(), words.end());
+  return plan;
+}
+
+// The first probes come every second. An image expects all its retries at its own interval before it is unhealthy.
+std::chrono::seconds start_period_of(const config_map& keys) {
+  const unsigned retries = is_application(keys) ? health_setting(keys, "health.retries") : 0;
+  return 1s * (health_setting(keys, "health.start_period") +
+               retries * (std::max(health_setting(keys, "health.interval"), 1U) - 1));
 }
 
 // Its output is dropped, because who may view the instance sees the result.
-outcome<void> run_command_probe(instance_driver& driver, const live_instance& who, const config_map& keys) {
-  auto command = keys.at("health.command");
-  std::erase(command, '\r');
-  exec_plan plan{
-      {"/bin/sh", "-c", killable_probe, command},
-      {{"PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin:/run/current-system/sw/bin"},
-       {"HOME", "/root"}}};
-  for (const auto& [key, value] : keys)
-    if (key.starts_with("environment.")) plan.environment[key.substr(key.find('.') + 1)] = value;
+outcome<void> run_command_probe(instance_driver& driver, const live_instance& who, const config_map& keys,
+                                const std::string& key) {
+  auto plan = TRY(probe_command(keys, key));
   for (auto& stream : plan.stdio) stream.reset(::open("/dev/null", O_RDWR | O_CLOEXEC));
   auto session = TRY(driver.exec(who.key, who.leader, std::move(plan)));
   pollfd ended{session->done_fd(), POLLIN, 0};
@@ -63,7 +88,7 @@ outcome<void> run_command_probe(instance_driver& driver, const live_instance& wh
 
 outcome<void> run_health_probe(instance_driver& driver, const live_instance& who, const config_map& keys,
                                const std::string& key) {
-  if (key == "health.command") return run_command_probe(driver, who, keys);
+  if (key == "health.command" || key == "health.exec") return run_command_probe(driver, who, keys, key);
   auto probe = TRY(key == "health.tcp" ? parse_tcp_probe(keys.at(key)) : parse_http_probe(keys.at(key)));
   probe.seconds = health_setting(keys, "health.timeout");
   auto reply = driver.probe(who.key, who.leader, probe);
@@ -126,7 +151,7 @@ void take_probe_result(const instance_ptr& me, const outcome<void>& result) {
   auto health = health_of(*me);
   auto age = [&] { return health_monitor::clock::now() - it.since; };
   if (!result && health != "healthy") update_health_message(me, result.error().message);
-  if (!result && health == "starting" && age() < health_setting(it.keys, "health.start_period") * 1s) return;
+  if (!result && health == "starting" && age() < start_period_of(it.keys)) return;
   it.failures = result ? 0 : it.failures + 1;
   if (!result && it.failures < health_setting(it.keys, "health.retries")) return;
   if (health == "healthy" && age() > stable_health_time) me->health_restarts = 0;
@@ -177,8 +202,10 @@ void probe_after(const instance_ptr& me, std::chrono::seconds delay) {
 } // namespace
 
 bool configure_probes(const instance_ptr& me, const config_map& config) {
-  auto keys = config;
-  std::erase_if(keys, [](auto& one) { return one.second.empty() || !matches_key("health. environment.", one.first); });
+  auto keys = with_image_defaults(config);
+  std::erase_if(keys, [](auto& one) {
+    return one.second.empty() || !matches_key("health. environment. oci. image.type image.oci.environment", one.first);
+  });
   if (me->health) me->health->was_paused |= !can_be_probed(*me);
   if (me->health && me->health->keys == keys) return false;
   bool has_probe = std::ranges::any_of(probe_keys, [&](const char* key) { return keys.contains(key); });

@@ -141,6 +141,9 @@ struct instance_data {
   bool has_panicked = false;
 
   std::deque<std::chrono::steady_clock::time_point> restarts; // after ends that nobody asked for
+  unsigned quick_exits = 0;                                   // of an application, in a row
+  bool awaits_restart = false;                                // an application, in the pause before that
+  bool start_is_open = false; // of an application: the operation `changed_by` may not have ended yet
 
   std::weak_ptr<void> file_visits; // of those who have located its root
   bool files_closed = false;       // while it moves to another member

@@ -1,5 +1,6 @@
 #include "actors/instances/instance_adapt.hpp"
 
+#include "actors/config/application.hpp"
 #include "actors/config/project_keys.hpp"
 #include "actors/instances/conditions.hpp"
 #include "actors/instances/host_change.hpp"
@@ -195,6 +196,7 @@ expansion live_part(const expansion& effective) {
   out.project = effective.project;
   for (auto& [key, value] : effective.config)
     if (key.starts_with("limits.") || names_a_card(key) || is_allocation_key(key)) out.config.emplace(key, value);
+  if (is_application(effective.config)) out.config.emplace("image.type", "oci");
   if (!has_guest_api(effective)) out.config.emplace(guest_api_key, "false");
   return out;
 }
@@ -224,10 +226,14 @@ void attach_nics(const instance_ptr& me, std::vector<nic_facts> nics, config_map
   if (nics.empty()) return then(std::move(allocated));
   auto nic = std::move(nics.front());
   nics.erase(nics.begin());
-  attach_nic request{network_of_nic(me->with.db.read(), me->project, nic.config),
-                     {me->key() + "." + nic.device, nic.hwaddr, dns_name(me->project, me->name), nic.ipv4, nic.ipv6},
-                     {nic.host_name, nic.config, needs_allocation(nic, "ipv4"), needs_allocation(nic, "ipv6"),
-                      me->id() + '/' + nic.device}};
+  std::string aliases{get(expanded_config_of(*me), "oci.dns.aliases")}; // they need an address that is known in advance
+  if (!aliases.empty()) nic.config.emplace("dns.aliases", aliases);
+  const bool allocates_ipv4 =
+      needs_allocation(nic, "ipv4") || (!aliases.empty() && get(nic.config, "ipv4.address").empty());
+  attach_nic request{
+      network_of_nic(me->with.db.read(), me->project, nic.config),
+      {me->key() + "." + nic.device, nic.hwaddr, dns_name(me->project, me->name), nic.ipv4, nic.ipv6},
+      {nic.host_name, nic.config, allocates_ipv4, needs_allocation(nic, "ipv6"), me->id() + '/' + nic.device}};
   auto announced = [me, nics, allocated, then, request,
                     device = nic.device](const outcome<host_addresses_reply>& host) mutable {
     if (!host) return then(tl::unexpected{host.error()});

@@ -1,3 +1,4 @@
+#include "actors/config/application.hpp"
 #include "actors/config/cloud_init_id.hpp"
 #include "actors/config/config_keys.hpp"
 #include "actors/config/id_exceptions.hpp"
@@ -222,11 +223,9 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
       auto it = admit(records, request.head->who, std::move(to.wanted));
       if (!it) return tl::unexpected{it.error()};
       auto& before = *it->before;
-      if (auto command = get(it->effective.config, "health.command");
-          !restores && !command.empty() && command != get(before.config, "health.command") &&
-          !request.head->who.may("can_exec", {"instance", me.project, me.name}))
-        return fail(fault::forbidden,
-                    "health.command runs as root in the instance, so it needs the entitlement can_exec");
+      if (auto key = changed_command_key(before.config, it->effective.config);
+          !restores && !key.empty() && !request.head->who.may("can_exec", {"instance", me.project, me.name}))
+        return fail(fault::forbidden, key + " runs as root in the instance, so it needs the entitlement can_exec");
       if (it->root("pool") != view(is.getPool()))
         return fail(fault::unsupported, "To change the pool of the root disk, move the instance (lxc move -s)");
       if (auto good = down ? outcome<void>{} : check_running(me, before, it->effective); !good)
@@ -311,11 +310,12 @@ outcome<std::shared_ptr<saga>> plan_state_change(const instance_data& me,
     // A start of something frozen thaws it: that is how the stock client resumes.
     bool resume = action == "start" && me.now == instance_state::FROZEN;
     bool early_kill = needs == trigger::force_stop && me.now == instance_state::STARTING;
-    if (action == "stop" && me.now == instance_state::STOPPED)
+    bool ends_restarts = action == "stop" && me.awaits_restart;
+    if (action == "stop" && me.now == instance_state::STOPPED && !ends_restarts)
       return fail(fault::wrong_state, "The instance is already stopped");
     if (!me.still_for.empty() && needs != trigger::force_stop)
       return fail(fault::busy, "The instance is paused while its disk is copied: wait, or stop it with force");
-    if (!resume && !early_kill && !next(me.now, needs))
+    if (!resume && !early_kill && !ends_restarts && !next(me.now, needs))
       return fail(fault::wrong_state, std::string{words_of(me.now).refusal});
 
     auto spec = me.spec();

@@ -1,4 +1,5 @@
 #include "actors/instances/instance_create.hpp"
+#include "actors/config/application.hpp"
 #include "actors/config/cloud_init_id.hpp"
 #include "actors/config/id_exceptions.hpp"
 #include "actors/config/instance_nics.hpp"
@@ -8,6 +9,7 @@
 #include "actors/config/windows_preset.hpp"
 #include "actors/images/images.hpp"
 #include "actors/images/instance_image.hpp"
+#include "actors/instances/image_volumes.hpp"
 #include "actors/instances/instance_copy.hpp"
 #include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instances.hpp"
@@ -45,6 +47,7 @@ struct beginning {
   std::string uuid;                           // of an instance that moves here from another server
   bool moves = false;                         // the client will delete it there
   config_map conversion;                      // arguments of the step, if the client uploads a disk or files
+  image_volumes volumes;
 };
 
 // `live` is set by the stock client whenever the source runs; a copy on one server never takes processes along.
@@ -143,11 +146,10 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
     auto image = choose_image(records, head.project, source, wanted.type, emulated());
     if (!image) return tl::unexpected{image.error()};
     out.image = std::move(*image);
-    if (get(out.image.properties, "image.type") == "oci")
-      return fail(fault::unsupported, "The image is of an OCI application container, which Troupe cannot run");
     out.base_image = out.image.fingerprint;
   }
   if (!post.hasProfiles() && type == "image") wanted.profiles = out.image.profiles;
+  out.volumes.add_missing(records, out.image.properties, wanted);
   if (type == "copy") {
     auto from = find_original(records, head, source);
     if (!from) return tl::unexpected{from.error()};
@@ -156,6 +158,8 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
     wanted.carried_over = true;
     if (!post.hasProfiles()) wanted.profiles = from->profiles;
     inherit_settings(wanted, *from);
+    out.volumes.copy_from(records, source.getProject().size() > 0 ? text(source.getProject()) : head.project,
+                          from->devices, wanted);
     out.base_image = from->base_image;
     out.from = std::move(*from);
   }
@@ -184,6 +188,7 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
 config_map config_of(schema::CreateInstance::Reader post, const admitted_instance& it, const beginning& from) {
   auto config = it.wanted().config;
   for (auto& [key, value] : from.image.properties) config.emplace(key, value);
+  mark_application(config);
   // A new VM gets LXD's hardware layout, and one that LXD sends has it already. Copies keep the layout of their source.
   bool from_lxd = from.comes && to_map(post.getConfig()).contains("volatile.vsock_id");
   if (it.type == schema::InstanceType::VIRTUAL_MACHINE && ((!from.from && !from.comes) || from_lxd))
@@ -293,7 +298,7 @@ outcome<std::shared_ptr<saga>> make_saga(const envelope<schema::CreateInstance>&
     receive_running(*plan, whom, volume, spec);
   else
     copy_at_rest(*plan, from.from ? from.from->runs : std::nullopt, volume);
-  add_created_disks(*plan, it);
+  if (from.live) add_created_disks(*plan, it);
   if (starts && !from.live) plan->after.push_back(start_step(whom));
   plan->commit.conditions.push_back(absent(table::instances, record));
   plan->commit.writes = {put(table::instances, record, spec), put(table::statuses, record, status_record{})};
@@ -310,6 +315,7 @@ outcome<std::shared_ptr<saga>> make_saga(const envelope<schema::CreateInstance>&
                           request.body.read([](auto post) { return text(post.getSource().getProject()); }),
                           whom.project);
   it.bind(*plan);
+  TRY(from.volumes.create_in(*plan, it));
   return plan;
 }
 

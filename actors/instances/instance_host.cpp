@@ -1,3 +1,4 @@
+#include "actors/instances/auto_restart.hpp"
 #include "actors/instances/conditions.hpp"
 #include "actors/instances/guest_observer.hpp"
 #include "actors/instances/health_monitor.hpp"
@@ -24,8 +25,6 @@
 namespace troupe {
 namespace {
 
-constexpr size_t restarts_max = 10;
-constexpr std::chrono::minutes restarts_time{1};
 constexpr std::chrono::seconds majority_pause{2};
 constexpr std::chrono::milliseconds last_event_patience{250};
 
@@ -76,15 +75,15 @@ void remove(const instance_ptr& me) {
                         });
 }
 
-// Who ends again and again stays down.
-void start_again(const instance_ptr& me) {
-  auto now = std::chrono::steady_clock::now();
-  std::erase_if(me->restarts, [now](auto before) { return now - before > restarts_time; });
-  if (me->restarts.size() == restarts_max)
-    return raise_warning(me->with, warnings::ends_again, me->project, me->url(),
-                         "The instance exited too often and is no longer restarted (boot.autorestart)");
-  me->restarts.push_back(now);
-  post(handle_of(me->self), change_to(me->project, "start"));
+// An application can exit before its start is committed, and that commit would overwrite its end. The wait is bounded,
+// because the undo of a start waits for the end.
+void end_after_start(const instance_ptr& me) {
+  auto end = [me, life = me->life] {
+    if (!is_down(*me)) on_monitor_ended(me, life);
+  };
+  ask<operation_record>(me->self, me->with.find(role::operations), await_operation{me->changed_by},
+                        [end](const auto&) { end(); });
+  send_later(me->self, std::chrono::seconds{10}, resume{end});
 }
 
 // `unasked`: by itself.
@@ -94,8 +93,8 @@ void follow_end(const instance_ptr& me, bool unasked) {
   spec->read([&](schema::InstanceSpec::Reader is) {
     if (is.getEphemeral())
       remove(me);
-    else if (unasked && is_true(get(expand(me->with.db.read(), is).config, "boot.autorestart")))
-      start_again(me);
+    else if (unasked)
+      restart_if_wanted(me);
   });
 }
 
@@ -150,6 +149,7 @@ void end_clearing(const instance_ptr& me) {
 void on_monitor_ended(const instance_ptr& me, uint64_t life) {
   if (life != me->life) return;
   bool unasked = !me->halting.pending() && !has_migrated(me->status);
+  if (std::exchange(me->start_is_open, false) && unasked) return end_after_start(me);
   bool fenced = unasked && fence_of(me->with.dir).has_ended(me->key());
   // QEMU's last event takes another way here, and tells a poweroff from a crash.
   if (unasked && !fenced && me->is_machine() && me->last_words.empty() && std::exchange(me->monitor_watch, nullptr))

@@ -1,3 +1,5 @@
+#include "actors/config/application.hpp"
+#include "actors/instances/application_boot.hpp"
 #include "actors/instances/conditions.hpp"
 #include "actors/instances/guest_observer.hpp"
 #include "actors/instances/host_change.hpp"
@@ -33,6 +35,7 @@
 #include "runtime/base/text.hpp"
 
 #include <caf/event_based_actor.hpp>
+#include <csignal>
 #include <poll.h>
 
 namespace troupe {
@@ -45,6 +48,7 @@ struct booted {
   forwarders forwarding;
   instance_volumes volumes;
   config_map config; // expanded
+  config_map found_defaults;
 };
 using boot_outcome = outcome<std::shared_ptr<booted>>;
 
@@ -101,15 +105,16 @@ void record_machine_type(const instance_ptr& me, const std::string& type, config
 }
 
 // After a start, the pending template is applied, a saved state is obsolete, and the files may have been shifted.
-void add_record_after_boot(const instance_ptr& me, const id_range& ids, const std::string& machine_type, batch& to) {
+void add_record_after_boot(const instance_ptr& me, const booted& boot, batch& to) {
   auto records = me->with.db.read();
   auto spec = own_instance(records, me->id());
   if (!spec) return;
   auto config = spec->read([](auto s) { return to_map(s.getConfig()); });
   auto before = config;
   config.erase("volatile.apply_template");
-  if (!machine_type.empty()) record_machine_type(me, machine_type, config);
-  auto maps = maps_of(ids, get(me->live.config, "raw.idmap"));
+  config.insert(boot.found_defaults.begin(), boot.found_defaults.end());
+  if (!boot.alive.machine_type.empty()) record_machine_type(me, boot.alive.machine_type, config);
+  auto maps = maps_of(boot.ids, get(me->live.config, "raw.idmap"));
   record_disk_idmap(config, maps && me->volumes.root.shifted_on_disk ? idmap_json(*maps) : "");
   if (config == before && !spec->read([](auto s) { return s.getStateful(); })) return;
   if (is_clustered(records)) // another member may take it over meanwhile
@@ -132,7 +137,8 @@ void add_report_for_failover(const instance_ptr& me, batch& to) {
 
 void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome outcome) {
   if (!outcome) return boot_failed(me, request, std::move(outcome.error()));
-  auto& [alive, live, ids, forwarding, volumes, config] = **outcome;
+  auto& [alive, live, ids, forwarding, volumes, config, found_defaults] = **outcome;
+  me->start_is_open = is_application(config);
   watch(me, alive);
   move(me, trigger::started);
   if (request.arriving) enter(me, instance_state::FROZEN); // until its sender knows
@@ -149,7 +155,7 @@ void boot_done(const instance_ptr& me, const boot_request& request, boot_outcome
   renew_conditions(me, config);
   if (request.arriving || request.from_state) note_resumed_guest(me);
   auto result = result_with(me, *request.head, request.action == "restart" ? "instance-restarted" : "instance-started");
-  if (!request.arriving) add_record_after_boot(me, ids, alive.machine_type, result.more);
+  if (!request.arriving) add_record_after_boot(me, **outcome, result.more);
   if (request.action == "start" && !request.arriving) add_report_for_failover(me, result.more);
   if (me->boot_abandoned) {
     me->boot_abandoned = false;
@@ -189,6 +195,7 @@ boot_outcome boot_now(services& with, const spec_record& spec, const root_mount&
   if (!planned) return tl::unexpected{planned.error()};
   auto& plan = planned->plan;
   plan.guest_dir = guest_dir;
+  auto application = TRY(prepare_application(with, *planned));
   behind.to = live_part(planned->effective);
   if (auto own = get(plan.config, "raw.idmap"); !own.empty()) behind.to.config.emplace("raw.idmap", own);
   behind.type = spec.read([](auto s) { return s.getType(); });
@@ -222,12 +229,16 @@ boot_outcome boot_now(services& with, const spec_record& spec, const root_mount&
     end_boot(with, plan, *alive, behind);
     return tl::unexpected{forwarding.error()};
   }
-  if (auto own = state ? become_itself(*machine_states::of(driver), plan, state) : outcome<void>{}; !own) {
+  if (auto own = application ? application->socket.launch(application->request, *alive)
+                 : state     ? become_itself(*machine_states::of(driver), plan, state)
+                             : outcome<void>{};
+      !own) {
     end_boot(with, plan, *alive, behind);
     return tl::unexpected{own.error()};
   }
   return std::make_shared<booted>(booted{std::move(*alive), behind.to, plan.ids, std::move(*forwarding),
-                                         std::move(planned->volumes), std::move(planned->effective.config)});
+                                         std::move(planned->volumes), std::move(planned->effective.config),
+                                         application ? application->found_defaults : config_map{}});
 }
 
 // On shared storage it runs only as long as this member has its lease.
@@ -294,6 +305,7 @@ void begin_boot(const instance_ptr& me, const boot_request& request) {
   if ((!request.arriving && !me->spec()) || !move(me, trigger::start))
     return request.promise.deliver(error{fault::wrong_state, std::string{words_of(me->now).refusal}});
   me->changed_by = request.operation;
+  me->awaits_restart = false;
   if (request.arriving) return boot_settled(me, request, *request.arriving);
   settle_record(me, [me, request](const outcome<spec_record>& spec) {
     spec ? boot_settled(me, request, *spec) : boot_failed(me, request, spec.error());
@@ -356,8 +368,34 @@ void ask_to_stop(const instance_ptr& me, bool first, std::chrono::milliseconds p
       });
 }
 
+// The kernel drops a signal for which process 1 has no handler, so the application is killed if it does not end.
+void stop_application(const instance_ptr& me, const config_map& config) {
+  auto kill_if_late = [me, life = me->life] {
+    if (life != me->life || !is_asked_to_stop(*me)) return;
+    log().warn("Instance {} did not stop within oci.stop_timeout, and is killed", me->id());
+    me->halt_forced = true;
+    send_later(me->self, std::chrono::seconds{force_patience}, halt_timeout{life, true});
+    kill(me);
+  };
+  send_later(me->self, std::chrono::seconds{parse_number<int>(get(config, "oci.stop_timeout")).value_or(10)},
+             resume{kill_if_late});
+  on_urgent_thread(
+      me->self, me->with,
+      [&driver = me->driver(), key = me->key(), leader = leader_of(me),
+       signal = parse_signal(config.at("oci.stop_signal"))] {
+        auto sent = driver.signal_stop(key, leader, signal.value_or(SIGTERM));
+        static_cast<void>(driver.unfreeze(key)); // fails if it has just ended
+        return sent;
+      },
+      [me, life = me->life](const outcome<void>& sent) {
+        if (!sent && life == me->life && is_asked_to_stop(*me)) give_up_halting(me, sent.error());
+      });
+}
+
 void halt(const instance_ptr& me, const step_act& step, step_promise promise) {
   if (step.arg("action") == "abandon") return abandon_migrated(me, promise);
+  me->quick_exits = 0;
+  if (std::exchange(me->awaits_restart, false)) set_gone_down(me, false);
   // It has ended since this was asked for, or the step is repeated after a crash.
   if (step.arg("action") == "stop" && is_down(*me)) return promise.deliver(step_done{result_with(me, "")});
   // The thread that sends the instance may ask when its departure has failed, and then nobody would start it again.
@@ -384,7 +422,9 @@ void halt(const instance_ptr& me, const step_act& step, step_promise promise) {
   auto timeout = std::strtoll(std::string{step.arg("timeout")}.c_str(), nullptr, 10);
   if (force) timeout = force_patience;
   if (timeout >= 0) send_later(me->self, bounded_wait(timeout), halt_timeout{me->life, force});
-  force ? kill(me) : ask_to_stop(me, true);
+  if (force) return kill(me);
+  auto config = with_image_defaults(expanded_config_of(*me));
+  is_application(config) && !me->is_machine() ? stop_application(me, config) : ask_to_stop(me, true);
 }
 
 // ---- freeze and thaw

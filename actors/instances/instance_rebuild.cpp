@@ -1,5 +1,7 @@
+#include "actors/config/application.hpp"
 #include "actors/images/images.hpp"
 #include "actors/images/instance_image.hpp"
+#include "actors/instances/image_volumes.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/projects/instance_admission.hpp"
@@ -23,6 +25,7 @@ config_map config_without_image(config_map config) {
 
 config_map config_with(const chosen_image& image, config_map config) {
   config.insert(image.properties.begin(), image.properties.end());
+  mark_application(config);
   if (image.fingerprint.empty()) return config;
   config["volatile.base_image"] = image.fingerprint;
   config["volatile.apply_template"] = "create";
@@ -48,9 +51,16 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
     if (auto own = config_in(*spec); own.contains(qemu::vm_serials_key)) // its cloud-init data may name its disks
       image->properties.insert(own.extract(qemu::vm_serials_key));
     return spec->read([&](schema::InstanceSpec::Reader is) -> outcome<std::shared_ptr<saga>> {
-      auto it = admit(records, request.head->who,
-                      {me.project, me.name, me.type, to_vector(is.getProfiles()),
-                       config_without_image(to_map(is.getConfig())), to_map(is.getDevices()), me.id()});
+      instance_draft wanted{me.project,
+                            me.name,
+                            me.type,
+                            to_vector(is.getProfiles()),
+                            config_without_image(to_map(is.getConfig())),
+                            to_map(is.getDevices()),
+                            me.id()};
+      image_volumes volumes;
+      volumes.add_missing(records, image->properties, wanted);
+      auto it = admit(records, request.head->who, std::move(wanted));
       if (!it) return tl::unexpected{it.error()};
       auto pool = text(is.getPool());
       auto plan = instance_saga(me, request.head, "instance.rebuild", "Rebuilding instance");
@@ -60,6 +70,7 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
       plan->before.push_back(
           with_options(make_volume_step(me.type, pool, fresh, image->fingerprint, it->root("size")), options));
       it->bind(*plan);
+      TRY(volumes.create_in(*plan, *it));
       plan->may_cancel = !image->fingerprint.empty();
       plan->commit.conditions.push_back(unchanged(records, table::instances, me.id()));
       plan->commit.writes.push_back(put_record(me, changed(*spec, [&](schema::InstanceSpec::Builder b) {

@@ -1,6 +1,7 @@
 #include "actors/networks/networks.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "persist/tables.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 
@@ -42,7 +43,8 @@ void announce_status(caf::event_based_actor* self, const services& with, const s
 
 dhcp_host attach_nic::host() const {
   auto nic = (*this)->getHost();
-  return {nic.getKey(), nic.getHwaddr(), nic.getHostname(), nic.getIpv4(), nic.getIpv6()};
+  return {nic.getKey(),  nic.getHwaddr(), nic.getHostname(),
+          nic.getIpv4(), nic.getIpv6(),   words_of(get(to_map((*this)->getOptions()), "dns.aliases"))};
 }
 
 void encode(mail::Network::Builder into, const managed_network& from) {

@@ -7,6 +7,7 @@ std::span<const job_kind> job_kinds() {
   static constexpr job_kind rows[] = {
       {"instance.relocate", role::moves, undoes},
       {"instance.copy", role::moves, undoes},
+      {"instance.update-image", role::moves, undoes},
       {"volume.copy", role::moves, undoes},
       {"cluster.evacuate", role::moves},
       {"cluster.restore", role::moves},

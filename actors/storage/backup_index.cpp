@@ -225,8 +225,7 @@ outcome<backup_description> instance_described(const json& given) {
   auto instance = part(config, "container");
   if (instance.is_null()) instance = part(config, "instance"); // as LXD 6 writes it
   if (!instance.is_object()) return fail(fault::invalid, "The backup does not say which instance it holds");
-  if (flag(part(instance, "config"), "volatile.container.oci"))
-    return fail(fault::unsupported, "It is an OCI application container, which Troupe cannot run");
+  if (flag(part(instance, "config"), "volatile.container.oci")) instance["config"]["image.type"] = "oci";
   backup_description out;
   auto fields = common_fields(instance);
   if (auto type = word(instance, "type"); !type.empty()) fields["type"] = type;

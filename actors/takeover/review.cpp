@@ -162,8 +162,9 @@ private:
   void review_instance(json& instance) {
     auto title = title_of_entry("Instance", instance);
     bool is_vm = instance.at("type") == "virtual-machine";
-    if (is_true(get(foreign_config(instance), "volatile.container.oci")))
-      blocks(title, "it is an OCI application container, which Troupe cannot run");
+    if (auto config = foreign_config(instance);
+        is_true(get(config, "volatile.container.oci")) && is_true(get(config, "security.privileged")))
+      blocks(title, "it is a privileged application container, which Troupe does not run");
     review_settings(title, instance);
     bool loses_size = !is_vm && without_quotas_.contains(instance.at("pool"));
     if (loses_size) drop_root_size(title, instance);

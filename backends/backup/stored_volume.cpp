@@ -91,7 +91,8 @@ outcome<void> settle_instance_files(const std::filesystem::path& volume, backup_
     if (kind == backup_kind::machine && name == root_disk_name) continue;
     bool is_tpm = name.starts_with(tpm_prefix);
     bool is_valid = is_directory ? (is_tpm || name == "templates" || name == boot_folder) && has_only_plain_files(entry)
-                                 : (name == "metadata.yaml" || name == "backup.yaml" || name == "qemu.nvram") &&
+                                 : (name == "metadata.yaml" || name == "config.json" || name == "backup.yaml" ||
+                                    name == "qemu.nvram") &&
                                        is_plain_file(entry);
     if (!is_valid) return fail(fault::invalid, "The backup has a file that does not belong in an instance's volume");
     if (name == "backup.yaml") fs::remove(entry);

@@ -75,11 +75,17 @@ outcome<helper_call> helper_call::start(order what) {
   return out;
 }
 
-outcome<helper_call> start_unpacker(const std::string& program, const std::vector<int>& archives, int target) {
+outcome<helper_call> start_unpacker(const std::string& program, const std::vector<int>& archives, int target,
+                                    const std::optional<oci::image_archive>& layered) {
   helper_call::order what;
   what.noun = "image unpacker";
-  what.words = {program, target >= 0 ? "unpack" : "check", archives.size() > 1 ? "split" : "unified",
+  what.words = {program, target >= 0 ? "unpack" : "check",
+                layered               ? "layers"
+                : archives.size() > 1 ? "split"
+                                      : "unified",
                 std::to_string(getpid()), std::to_string(unpack_limits{}.bytes_max)};
+  for (const auto& layer : layered ? layered->layers : std::vector<oci::blob>{})
+    what.words.push_back(std::to_string(layer.offset) + ':' + std::to_string(layer.size));
   for (size_t i = 0; i < archives.size() + (target >= 0); ++i) {
     auto fd = TRY(i < archives.size() ? read_only_as(archives[i], 3 + static_cast<int>(i)) : same_as(target, 5));
     what.descriptors.push_back(std::move(fd));

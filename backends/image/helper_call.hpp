@@ -1,6 +1,7 @@
 #pragma once
 
 #include "backends/image/image_store.hpp"
+#include "runtime/base/oci_archive.hpp"
 
 #include <chrono>
 #include <functional>
@@ -90,7 +91,8 @@ outcome<helper_call::given> same_as(int fd, int theirs);
 
 /// The unpacker on the archives of an image, one (unified) or two (metadata, rootfs). `target`: directory to fill, or
 /// -1 to check only.
-outcome<helper_call> start_unpacker(const std::string& program, const std::vector<int>& archives, int target);
+outcome<helper_call> start_unpacker(const std::string& program, const std::vector<int>& archives, int target,
+                                    const std::optional<oci::image_archive>& layered = {});
 
 /// The path of a helper program: they lie beside the one that we are.
 outcome<std::string> helper_program(const char* name);

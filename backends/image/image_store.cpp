@@ -5,7 +5,9 @@
 #include "backends/image/helper_call.hpp"
 #include "backends/image/image_files.hpp"
 #include "backends/image/image_format.hpp"
+#include "backends/image/oci/image_config.hpp"
 #include "backends/image/qcow2_header.hpp"
+#include "backends/image/volume_metadata.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/writeback.hpp"
 #include "messages/try.hpp"
@@ -123,6 +125,32 @@ outcome<void> remove_file(const unique_fd& directory, const std::string& name) {
   return {};
 }
 
+outcome<message<schema::ImageMetadata>> metadata_in(const oci::image_archive& archive, const unique_fd& file) {
+  return oci::metadata_of(TRY(archive.read_config(file.get())), archive.digest);
+}
+
+outcome<void> verify_layers(const oci::image_archive& archive, const unique_fd& file, const cancel_token* stop) {
+  return archive.verify(file.get(), [stop](uint64_t) {
+    return stop && stop->cancelled() ? fail(fault::cancelled, "Reading the image was cancelled") : outcome<void>{};
+  });
+}
+
+outcome<image_facts> inspect_layers(const std::string& unpacker, const oci::image_archive& archive,
+                                    const unique_fd& file, const progress_sink& progress, const cancel_token* stop) {
+  auto check = TRY(start_unpacker(unpacker, {file.get()}, -1, archive));
+  start_writeback(file.get());
+  TRY(verify_layers(archive, file, stop));
+  TRY(check.wait(progress, stop));
+  auto metadata = TRY(metadata_in(archive, file));
+  return image_facts{.fingerprint = archive.digest, .size = archive.size, .metadata = metadata};
+}
+
+outcome<void> write_metadata_of(const oci::image_archive& archive, const unique_fd& file,
+                                const std::string& volume_dir) {
+  auto metadata = TRY(metadata_in(archive, file));
+  return TRY(volume_metadata::open({.path = volume_dir})).replace(metadata, nullptr);
+}
+
 struct close_listing {
   void operator()(DIR* entries) const { closedir(entries); }
 };
@@ -141,6 +169,8 @@ image_store::image_store(std::string directory, std::string unpack_program, uint
 
 outcome<image_facts> image_store::inspect(const image_upload& upload, const progress_sink& progress,
                                           const cancel_token* stop) {
+  if (auto layered = TRY(oci::image_archive::of_file(upload.metadata.get())); layered && !upload.rootfs)
+    return inspect_layers(unpack_program_, *layered, upload.metadata, progress, stop);
   image_facts out;
   out.split = static_cast<bool>(upload.rootfs);
   auto disk_size = TRY(check_formats(upload, disk_max_));
@@ -232,9 +262,12 @@ outcome<void> image_store::unpack(const std::string& fingerprint, bool split, co
   for (const auto& file : files) archives.push_back(file.get());
   auto format = TRY(split ? format_in(files.back()) : outcome<image_format>{image_format::unknown});
   const bool apart = format == image_format::qcow2; // then all the work is in the disk
-  auto call = TRY(start_unpacker(unpack_program_, archives, target.get()));
+  auto layered = TRY(oci::image_archive::of_file(archives.front()));
+  auto call = TRY(start_unpacker(unpack_program_, archives, target.get(), layered));
+  if (layered) TRY(verify_layers(*layered, files.front(), stop)); // an uncompressed layer has no checksum of its own
   auto done = TRY(call.wait(apart ? nullptr : progress, stop));
   if (skipped && !done.skipped.empty()) skipped(done.skipped);
+  if (layered) return write_metadata_of(*layered, files.front(), volume_dir);
   if (!done.virtual_machine) return {};
   if (unlinkat(target.get(), "rootfs", AT_REMOVEDIR) != 0 && errno != ENOENT)
     return fail_errno(errno, "Cannot remove the empty rootfs of " + volume_dir);

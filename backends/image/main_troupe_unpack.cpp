@@ -1,5 +1,6 @@
 // troupe-unpack: reads untrusted archives, confined. Started by the daemon only (helper_call.cpp, archives.cpp):
 //   troupe-unpack check|unpack unified|split PARENT_PID BYTES_MAX
+//   troupe-unpack check|unpack layers PARENT_PID BYTES_MAX OFFSET:SIZE...    the layers of an OCI image in its file
 //   troupe-unpack index backup PARENT_PID BYTES_MAX
 //   troupe-unpack unpack KIND PARENT_PID BYTES_MAX TREE...    KIND: of a backup, see backup_layout.cpp
 //   troupe-unpack streams KIND PARENT_PID BYTES_MAX TREE...
@@ -10,6 +11,7 @@
 #include "backends/image/helper/codec_threads.hpp"
 #include "backends/image/helper/confine.hpp"
 #include "backends/image/helper/disk_sink.hpp"
+#include "backends/image/helper/layer_rules.hpp"
 #include "backends/image/helper/sources.hpp"
 #include "backends/image/helper/stream_judge.hpp"
 #include "backends/image/image_format.hpp"
@@ -31,7 +33,8 @@ struct order {
   bool to_disk = false;
   archive_form form = archive_form::unified;
   const backup_layout* backup = nullptr; // what it is of
-  bool index = false, streams = false;
+  bool index = false, streams = false, has_layers = false;
+  std::vector<archive_file> layers;
   pid_t parent = 0;
   uint64_t bytes_max = 0;
   std::vector<std::string> trees; // of a backup
@@ -52,8 +55,16 @@ outcome<order> parse_order(int count, char** words) {
   if (form == "split") out.form = archive_form::metadata;
   out.streams = mode == "streams" && out.backup;
   if (!out.to_disk && !out.streams && !out.index && mode != "check") return refused();
-  if (!out.backup && !out.index && !out.split() && form != "unified") return refused();
+  out.has_layers = form == "layers";
+  if (!out.backup && !out.index && !out.has_layers && !out.split() && form != "unified") return refused();
   if (!parse_into(words[3], out.parent) || !parse_into(words[4], out.bytes_max)) return refused();
+  for (int i = 5; out.has_layers && i < count; ++i) {
+    auto range = split(words[i], ':');
+    auto& layer = out.layers.emplace_back(archive_file{first_archive});
+    if (range.size() != 2 || !parse_into(range[0], layer.offset) || !parse_into(range[1], layer.size)) return refused();
+    layer.base = layer.offset;
+  }
+  if (out.has_layers) return out;
   out.trees.assign(words + 5, words + count);
   if (out.trees.empty() != !(out.streams || (out.backup && out.to_disk))) return refused();
   return out;
@@ -89,7 +100,30 @@ outcome<void> tell(const check_sink& found, report& to) {
   return {};
 }
 
+void report_skipped(const tree_sink& sink, const omissions& devices, report& to) {
+  const auto* written = dynamic_cast<const disk_sink*>(&sink);
+  if (written == nullptr) return;
+  to.skipped("device nodes, which are not created from images", devices);
+  to.skipped("trusted.* attributes, which the pool cannot store", written->skipped_attributes());
+}
+
+outcome<void> walk_layers(const order& what, tree_sink& sink, unpack_rules& names) {
+  auto whole = TRY(open_archive(first_archive, 0));
+  report to{whole.size};
+  TRY(sink.directory({"rootfs"}, {.mode = 0755, .type = S_IFDIR}));
+  layer_rules rules{names, sink};
+  for (const auto& layer : what.layers) {
+    rules.begin_layer();
+    if (layer.size > 0) TRY(walk_tar(layer, rules, to));
+  }
+  TRY(sink.finish());
+  report_skipped(sink, rules.skipped_devices(), to);
+  to.done();
+  return {};
+}
+
 outcome<void> walk_image(const order& what, tree_sink& sink, unpack_rules& rules) {
+  if (what.has_layers) return walk_layers(what, sink, rules);
   auto first = TRY(open_archive(first_archive, 0));
   archive_file second;
   if (what.split()) {
@@ -109,10 +143,7 @@ outcome<void> walk_image(const order& what, tree_sink& sink, unpack_rules& rules
   TRY(sink.finish());
   to.kind(vm_root || rules.virtual_machine());
   if (auto* checked = dynamic_cast<check_sink*>(&sink)) TRY(tell(*checked, to));
-  if (auto* written = dynamic_cast<disk_sink*>(&sink)) {
-    to.skipped("device nodes, which are not created from images", rules.skipped_devices());
-    to.skipped("trusted.* attributes, which the pool cannot store", written->skipped_attributes());
-  }
+  report_skipped(sink, rules.skipped_devices(), to);
   to.done();
   return {};
 }

@@ -6,7 +6,7 @@
 namespace troupe {
 namespace {
 
-enum class area : uint8_t { metadata, templates, rootfs, disk, boot, ignored };
+enum class area : uint8_t { metadata, templates, rootfs, disk, boot, bundle, ignored };
 
 /// For messages: archives may hold any bytes in names.
 std::string shown(std::string_view path) {
@@ -18,6 +18,7 @@ std::string shown(std::string_view path) {
 area area_of(std::string_view path) {
   auto first = path.substr(0, path.find('/'));
   if (path == "metadata.yaml") return area::metadata;
+  if (path == "config.json") return area::bundle;
   if (path == "rootfs.img") return area::disk;
   if (is_boot_file(path)) return area::boot;
   if (first == "templates") return area::templates;
@@ -80,6 +81,9 @@ outcome<std::optional<placement>> unpack_rules::admit(archive_form form, const a
         return fail(fault::invalid, "metadata.yaml in the image is not a regular file");
       if (entry.size > metadata_size_max)
         return fail(fault::too_large, "metadata.yaml in the image is larger than 1 MiB");
+      break;
+    case area::bundle: // of an application container from Incus
+      if (entry.kind != entry_kind::file || entry.size > metadata_size_max) return std::nullopt;
       break;
     case area::boot:
       if (entry.kind != entry_kind::file)

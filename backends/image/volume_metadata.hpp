@@ -28,6 +28,8 @@ public:
   /// `expected`: what the caller has read; fault::precondition if there is something else now. Null: whatever is there.
   outcome<void> replace(const metadata& with, const metadata* expected);
 
+  /// The config.json of an application container from Incus.
+  outcome<std::string> read_bundle() const { return read_file(".", "config.json"); }
   /// Names of the templates, sorted.
   outcome<std::vector<std::string>> templates() const;
   /// `name` as metadata.yaml has it: a relative path below templates/; fault::invalid: it leads out of there.

@@ -132,6 +132,7 @@ struct boot_plan {
   std::vector<std::string> datasets; // of ZFS, which a container may manage itself
   std::string log_dir;               // lxc.log, console.log; exists
   std::string guest_dir;             // shown read-only as /dev/lxd; empty: there is none
+  bool is_application = false;       // see launch_socket.hpp
   // Of virtual machines only; their mounts are folders that are shown inside by `ids`, and mounted by the agent:
   std::string uuid;               // of the machine, as its firmware tells it
   std::vector<drive_plan> drives; // the root disk is one of them
@@ -290,6 +291,10 @@ public:
   virtual outcome<std::optional<instance_found>> await_reboot(const std::string& key) = 0;
   /// Asks init to shut down, by the signal that it knows. Returns at once. `busy`: it may not have heard; ask again.
   virtual outcome<void> request_stop(const std::string& key, pid_t leader) = 0;
+  /// The same with the stop signal of an application container.
+  virtual outcome<void> signal_stop(const std::string& key, pid_t leader, int /*signal*/) {
+    return request_stop(key, leader);
+  }
   /// Kills init. Returns at once; the monitor's end tells when it is all gone.
   virtual outcome<void> kill(const std::string& key, pid_t leader) = 0;
   /// For an instance that `kill` did not end in time: frees what it waits for, as far as that is its own, and ends its

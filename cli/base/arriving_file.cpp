@@ -10,7 +10,7 @@ namespace troupe {
 outcome<arriving_file> arriving_file::create(const std::string& folder, const std::string& name, mode_t mode) {
   auto hidden = folder + "/." + name;
   ::unlink(hidden.c_str()); // with the mode it may have
-  unique_fd file{::open(hidden.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)};
+  unique_fd file{::open(hidden.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, mode)};
   if (!file) return fail_errno(errno, "Cannot create " + hidden);
   return arriving_file{folder, std::move(hidden), std::move(file)};
 }

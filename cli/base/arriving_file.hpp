@@ -20,6 +20,7 @@ public:
   ~arriving_file();
 
   outcome<void> write(std::string_view bytes);
+  int fd() const { return file_.get(); }
   /// Gives it the mode of another file, and its owner if we may.
   outcome<void> resemble(const std::string& path);
   /// Gives it its name, once its bytes are on disk. The name is there for good after sync_folder.

@@ -3,6 +3,7 @@
 #include "cli/base/progress.hpp"
 #include "cli/http/server.hpp"
 #include "cli/image/form_reader.hpp"
+#include "cli/image/oci_import.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
@@ -43,7 +44,7 @@ outcome<std::vector<arriving_part>> receive_image(const server& daemon, const st
     return type.starts_with("multipart/") ? form.take(bytes) : write(0, bytes);
   };
   TRY(daemon.download(call));
-  if (parts.empty() || whole.hex() != fingerprint)
+  if (parts.empty() || (whole.hex() != fingerprint && TRY(oci_fingerprint(parts.front().file.fd())) != fingerprint))
     return fail(fault::corrupt, "The files that the server sent do not match the fingerprint of image " + fingerprint);
   return parts;
 }

@@ -2,6 +2,7 @@
 
 #include "cli/base/progress.hpp"
 #include "cli/base/quiet.hpp"
+#include "cli/image/oci_import.hpp"
 #include "cli/remote/remote.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/sha256.hpp"
@@ -51,6 +52,7 @@ outcome<std::vector<part>> open_parts(const image_files& files, bool machine) {
 }
 
 outcome<std::string> fingerprint_of(const std::vector<part>& parts) {
+  if (auto digest = TRY(oci_fingerprint(parts.front().fd.get()))) return *digest;
   sha256_sum sum;
   for (auto& each : parts) TRY(sum.add_file(each.fd.get(), "the image"));
   return sum.hex();

@@ -105,7 +105,8 @@ constexpr argument console_arguments[] = {
     {"--show-log", kind::flag, "print the console log instead"}};
 constexpr argument logs_arguments[] = {instance_arg,
                                        {"FILE", kind::positional, "name of a log file (default: the console log)"},
-                                       {"--list", kind::flag, "list the log files"}};
+                                       {"--list", kind::flag, "list the log files"},
+                                       {"-f,--follow", kind::flag, "keep printing the console log as it grows"}};
 
 constexpr argument recursive_arg{"-r,--recursive", kind::flag, "include directories and their contents"};
 constexpr argument make_folders_arg{"-p,--create-dirs", kind::flag, "create missing directories"};
@@ -191,6 +192,13 @@ constexpr argument rebuild_arguments[] = {
     {"--empty", kind::flag, "rebuild the instance without an image"},
     {"-f,--force", kind::flag, "stop a running instance, and start it again afterwards"},
     trash_option,
+    dry_run_option,
+    plan_option};
+constexpr argument update_arguments[] = {
+    instance_arg,
+    {"IMAGE", kind::positional, "the new image (default: the tag or alias that the instance came from)"},
+    {"--timeout", kind::text, "seconds until it must be healthy (600), or that it must run if it has no probe (10)"},
+    {"-y,--yes", kind::flag, "do not ask"},
     dry_run_option,
     plan_option};
 constexpr argument top_arguments[] = {
@@ -305,6 +313,8 @@ constexpr command table[] = {
      "    troupe publish web/tested --alias shop\n    troupe publish web office: --alias shop --reuse --force\n"},
     {"rebuild", "Replace an instance's root disk with a new one from an image", rebuild_arguments, run_rebuild,
      "    troupe rebuild debian/13 web\n"},
+    {"update", "Update an application container to a new image, and roll back if it fails", update_arguments,
+     run_update, "    troupe update web\n    troupe update web docker:nginx:1.28\n"},
     {"rename", "Rename an instance or snapshot", rename_arguments, run_rename},
     {"delete", "Delete instances or their snapshots", delete_arguments, run_delete,
      "    troupe delete web --force\n    troupe delete web/before-upgrade\n"},

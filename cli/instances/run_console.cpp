@@ -1,4 +1,5 @@
 #include "cli/instances/console.hpp"
+#include "cli/instances/instance_output.hpp"
 #include "cli/instances/runs.hpp"
 #include "cli/instances/streams.hpp"
 #include "messages/json_text.hpp"
@@ -53,6 +54,10 @@ outcome<void> run_logs(const invocation& call) {
   auto found = TRY(find_remote(call, call.text("INSTANCE")));
   auto& on = found.on;
   auto path = "/1.0/instances/" + percent_encoded(found.name);
+  const bool is_console = call.text("FILE").empty() && !call.flag("--list"), follows = call.flag("--follow");
+  if (follows && !is_console) return call.misuse("--follow is for the console log");
+  if (is_console && (follows || TRY(on.at.get(on.url(path)))["config"].contains("image.oci.digest")))
+    return print_output(on, path, follows);
   if (auto& file = call.text("FILE"); !file.empty())
     return print_file(on.at, on.url(path + "/logs/" + percent_encoded(file)));
   if (!call.flag("--list")) return print_file(on.at, on.url(path + "/console"));

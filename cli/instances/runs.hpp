@@ -28,6 +28,7 @@ outcome<void> run_file_sftp(const invocation& call);
 outcome<void> run_volume_file_push(const invocation& call);
 outcome<void> run_publish(const invocation& call);
 outcome<void> run_rebuild(const invocation& call);
+outcome<void> run_update(const invocation& call);
 outcome<void> run_top(const invocation& call);
 outcome<void> run_snapshot_create(const invocation& call);
 outcome<void> run_snapshot_list(const invocation& call);

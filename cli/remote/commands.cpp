@@ -15,7 +15,8 @@ constexpr argument add_arguments[] = {
     {"--accept-certificate", kind::flag, "accept the server's certificate without confirmation"},
     {"--password", kind::text, "trust password of the server, or a token"},
     {"--public", kind::flag, "use only the server's public images, without a client certificate"},
-    {"--protocol", kind::text, "lxd, or simplestreams for an image server", "lxd", "lxd simplestreams"},
+    {"--protocol", kind::text, "lxd, simplestreams for an image server, or oci for a registry", "lxd",
+     "lxd simplestreams oci"},
     {"--auth-type", kind::text, "tls, or oidc to log in at the server's identity provider", "tls", "tls oidc"},
 };
 constexpr argument list_arguments[] = {list_format, list_columns};

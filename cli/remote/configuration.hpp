@@ -13,9 +13,11 @@ namespace troupe {
 
 /// A remote as config.yml has it.
 struct remote_entry {
+  bool has_only_images() const { return protocol == "simplestreams" || protocol == "oci"; }
+
   std::string name;
   std::string address;             // "https://10.0.0.5:8443", "unix://", "unix:///run/lxd.socket"
-  std::string protocol = "lxd";    // or "simplestreams": it has nothing but images
+  std::string protocol = "lxd";    // "simplestreams" or "oci"
   std::string project = "default"; // where nothing else is said
   std::string auth_type = {};      // "tls", "oidc", …
   bool is_public = false;          // asked without a certificate of ours

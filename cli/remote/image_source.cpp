@@ -1,6 +1,7 @@
 #include "cli/remote/image_source.hpp"
 
 #include "cli/remote/configuration.hpp"
+#include "cli/remote/registry.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -65,11 +66,28 @@ outcome<json> find_elsewhere(const remote& from, const std::string& name, const 
   return source;
 }
 
+outcome<json> find_in_registry(const client_configuration& known, const std::string& typed) {
+  auto words = split_name(typed);
+  auto entry = known.find(words.remote);
+  if (!entry || entry->address == "https://docker.io") return registry_source(words.name);
+  auto source = TRY(registry_source(entry->address, words.name));
+  source["certificate"] = read_whole_file(known.server_certificate(entry->name)).value_or("");
+  return source;
+}
+
 } // namespace
+
+// "docker" is not a built-in remote, because users may have a server of that name.
+bool is_registry_image(const std::string& typed) {
+  auto words = split_name(typed);
+  auto entry = client_configuration::load().and_then([&](const auto& known) { return known.find(words.remote); });
+  return words.has_remote && (entry ? entry->protocol == "oci" : words.remote == "docker");
+}
 
 outcome<json> image_source(const invocation& call, const std::string& typed, const remote& to) {
   auto known = TRY(client_configuration::load());
   auto words = split_name(typed);
+  if (is_registry_image(typed)) return find_in_registry(known, typed);
   if (words.has_remote)
     if (auto entry = known.find(words.remote); entry && entry->protocol == "simplestreams")
       return json{{"type", "image"},

@@ -10,4 +10,7 @@ namespace troupe {
 /// remote from which the server will fetch it.
 outcome<nlohmann::json> image_source(const invocation& call, const std::string& typed, const remote& to);
 
+/// Whether `typed` is docker:REFERENCE, or an image of a remote with the protocol oci.
+bool is_registry_image(const std::string& typed);
+
 } // namespace troupe

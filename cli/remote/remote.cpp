@@ -42,7 +42,7 @@ endpoint https_endpoint(std::string_view url) {
 
 outcome<endpoint> endpoint_of(const client_configuration& known, const remote_entry& entry, const std::string& dir) {
   auto subject = "The remote \"" + entry.name + "\" ";
-  if (entry.protocol == "simplestreams")
+  if (entry.has_only_images())
     return fail(fault::unsupported, subject + "is an image server; to see the other remotes: troupe remote list");
   if (entry.address.starts_with("unix:")) {
     auto path = entry.address.substr(5);

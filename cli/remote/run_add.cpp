@@ -66,7 +66,7 @@ outcome<addition> understand(const invocation& call) {
     out.fingerprint = token->fingerprint;
     for (auto& each : token->addresses) out.addresses.push_back(full_address(each));
     if (out.addresses.empty()) return fail(fault::invalid, "The token contains no server address");
-  } else if (out.entry.protocol == "simplestreams") {
+  } else if (out.entry.has_only_images()) {
     if (!address.starts_with("https://"))
       return call.misuse("An image server needs an https:// address, not \"" + address + "\"");
     out.entry.is_public = true;
@@ -207,7 +207,7 @@ outcome<void> run_remote_add(const invocation& call) {
   auto& entry = wish.entry;
   if (auto there = known.find(entry.name); there && !repeats_built_in(wish, *there)) return already_there(*there);
   outcome<void> done;
-  if (entry.protocol != "simplestreams") {
+  if (!entry.has_only_images()) {
     if (!entry.is_public && entry.auth_type != "oidc") TRY(want_own_certificate(known));
     for (auto& address : wish.addresses) {
       entry.address = address;

@@ -60,7 +60,7 @@ outcome<void> run_remote_switch(const invocation& call) {
   return client_configuration::update([&](client_configuration& known) -> outcome<void> {
     auto entry = known.find(name);
     if (!entry) return tl::unexpected{entry.error()};
-    if (entry->protocol == "simplestreams")
+    if (entry->has_only_images())
       return fail(fault::invalid, "The remote \"" + name + "\" is an image server and cannot be the default");
     known.set_default(name);
     return {};

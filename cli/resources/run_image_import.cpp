@@ -2,6 +2,7 @@
 #include "cli/base/progress.hpp"
 #include "cli/base/scratch_dir.hpp"
 #include "cli/base/tar_file.hpp"
+#include "cli/image/oci_import.hpp"
 #include "cli/image/send.hpp"
 #include "cli/resources/resource.hpp"
 #include "cli/resources/runs.hpp"
@@ -97,7 +98,8 @@ outcome<void> set_wishes(const invocation& call, const remote& to, const std::st
 outcome<void> run_image_import(const invocation& call) {
   const std::filesystem::path first{call.text("DISK")};
   auto wanted = TRY(read_wishes(call));
-  bool ready = call.text("--format").empty() && is_image_file(first);
+  auto oci_source = call.text("--format").empty() && wanted.rootfs.empty() ? skopeo_source_of(first) : "";
+  bool ready = call.text("--format").empty() && (is_image_file(first) || !oci_source.empty());
   if (!ready && !wanted.rootfs.empty())
     return fail(fault::invalid, "A disk is a single file, and the metadata of a split image must be a tarball: " +
                                     first.string() + " is not one");
@@ -110,6 +112,7 @@ outcome<void> run_image_import(const invocation& call) {
   auto files =
       ready ? outcome<image_files>{image_files{first, wanted.rootfs}} : files_of_disk(call, first, folder.path());
   if (!files) return tl::unexpected{files.error()};
+  if (!oci_source.empty()) files->metadata = TRY(convert_oci_image(oci_source, folder.path(), stop));
   auto alias = call.text("--alias").empty() && !ready ? first.stem().string() : call.text("--alias");
   auto title = alias.empty() ? first.filename().string() : alias;
   outcome<std::string> fingerprint;

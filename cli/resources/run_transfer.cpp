@@ -92,7 +92,9 @@ outcome<void> copy_from_streams(const invocation& call, const remote& to, const 
             {"auto_update", call.flag("--auto-update")}};
   auto done = TRY(do_task(to, stop, "Copying " + typed, "POST", to.url("/1.0/images"), body));
   if (!call.flag("--copy-aliases")) return {};
-  return copy_aliases(call, to, stop, source.value("alias", ""), done.value("/metadata/fingerprint"_json_pointer, ""));
+  auto name = source.value("alias", ""), fingerprint = done.value("/metadata/fingerprint"_json_pointer, "");
+  return is_registry_image(typed) ? point_alias(to, name, fingerprint)
+                                  : copy_aliases(call, to, stop, name, fingerprint);
 }
 
 /// Neither server has to reach the other.
@@ -145,7 +147,7 @@ outcome<void> run_image_copy(const invocation& call) {
   if (auto& project = call.text("--target-project"); !project.empty()) to.on.project = project;
   interrupt stop;
   auto there = to.on.until(stop);
-  if (is_stream_remote(call.text("IMAGE"))) return copy_from_streams(call, there, stop);
+  if (is_stream_remote(call.text("IMAGE")) || is_registry_image(call.text("IMAGE"))) return copy_from_streams(call, there, stop);
   auto image = TRY(find_named_image(call));
   image.on = image.on.until(stop);
   return copy_by_way_of_here(image, there, call);

@@ -1,5 +1,6 @@
 #include "actors/instances/instances.hpp"
 
+#include "actors/cluster/application_update.hpp"
 #include "actors/cluster/member_work.hpp"
 #include "actors/cluster/moves.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -141,6 +142,11 @@ kj::Promise<void> move_instance_(const call_ptr& c) {
     post.setLive(params.getLive());
   });
   return begin(c, c->at, role::moves, move_to_member{{request, c->at.head}, c->at.name(), text(params.getTarget())});
+}
+
+kj::Promise<void> update_instance_image(const call_ptr& c) {
+  auto request = copy_of<schema::UpdateApplication>(c->params<schema::UpdateApplication>());
+  return begin(c, c->at, role::moves, update_application{c->at.name(), {request, c->at.head}});
 }
 
 kj::Promise<void> rebuild_instance(const call_ptr& c) {

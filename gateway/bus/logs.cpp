@@ -3,6 +3,7 @@
 #include "gateway/bus/page.hpp"
 #include "gateway/views/file_events.hpp"
 #include "gateway/views/instance_logs.hpp"
+#include "gateway/views/instance_output.hpp"
 
 namespace troupe::on_bus {
 namespace {
@@ -52,6 +53,15 @@ kj::Promise<void> remove(const call_ptr& c, kind which) {
 }
 
 } // namespace
+
+kj::Promise<void> get_output(const call_ptr& c) {
+  using piece = message<schema::InstanceOutput>;
+  auto asked = c->params<bus::Instance::OutputParams>();
+  const output_request request{c->at.head->project, c->at.name(), text(asked.getAfter()), asked.getWait()};
+  return answered_by<piece>([&](auto then) { read_output(c->with(), request, then); }).then([c](piece&& found) {
+    reply(c, found);
+  });
+}
 
 kj::Promise<void> list_logs(const call_ptr& c) { return list<bus::Instance::LogsResults>(c, kind::log); }
 kj::Promise<void> read_log(const call_ptr& c) {

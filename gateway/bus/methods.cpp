@@ -214,6 +214,8 @@ constexpr row rows[] = {
     {"Instance.updateSnapshot", "PUT /1.0/instances/{name}/snapshots/{snapshot}", update_snapshot},
     {"Instance.deleteSnapshot", "DELETE /1.0/instances/{name}/snapshots/{snapshot}", delete_snapshot},
     {"Instance.rebuild", "POST /1.0/instances/{name}/rebuild", rebuild_instance},
+    {"Instance.updateImage", "POST /1.0/instances/{name}/update", update_instance_image},
+    {"Instance.output", "GET /1.0/instances/{name}/output", get_output},
     {"Instance.retention", "GET /1.0/instances/{name}/retention", retention_of_snapshots},
     {"Instance.prune", "POST /1.0/instances/{name}/retention", prune_snapshots_},
     {"Instance.backups", "GET /1.0/instances/{name}/backups", list_backups},

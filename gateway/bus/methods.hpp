@@ -195,6 +195,8 @@ kj::Promise<void> update_instance(const call_ptr& c);
 kj::Promise<void> rename_instance(const call_ptr& c);
 kj::Promise<void> move_instance_(const call_ptr& c);
 kj::Promise<void> rebuild_instance(const call_ptr& c);
+kj::Promise<void> update_instance_image(const call_ptr& c);
+kj::Promise<void> get_output(const call_ptr& c);
 kj::Promise<void> delete_instance(const call_ptr& c);
 kj::Promise<void> change_instance_state(const call_ptr& c);
 kj::Promise<void> power_instance(const call_ptr& c);

@@ -1,14 +1,23 @@
 #include "gateway/rest/admission.hpp"
 
+#include "gateway/apply/source_credentials.hpp"
 #include "gateway/http/id_headers.hpp"
 #include "gateway/rest/ids.hpp"
 #include "gateway/rest/peer_inputs.hpp"
+#include "messages/json_read.hpp"
+#include "messages/json_text.hpp"
 #include "runtime/base/sha256.hpp"
 
 namespace troupe {
 namespace {
 
 constexpr std::string_view key_header = "Idempotency-Key";
+
+// The digest is stored, so it must not depend on a registry's password.
+std::string body_without_credentials(const std::string& body) {
+  auto parsed = parse_json_text(body).value_or(nlohmann::json{});
+  return take_credentials(parsed).empty() ? body : dump_json(parsed);
+}
 
 // All that can make a difference to what the request does.
 std::string digest_of(const http_request& http) {
@@ -21,7 +30,7 @@ std::string digest_of(const http_request& http) {
     add(http.header(name));
   for (auto name : {if_id_header, if_version_header, if_plan_header}) // stored digests must stay valid
     if (!http.header(name).empty()) add(http.header(name));
-  add(http.body);
+  add(body_without_credentials(http.body));
   if (http.spool) static_cast<void>(sum.add_file(http.spool.get(), "the body")); // its handler reports a read error
   return sum.hex();
 }

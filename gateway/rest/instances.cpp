@@ -1,4 +1,5 @@
 #include "actors/instances/instances.hpp"
+#include "actors/cluster/application_update.hpp"
 #include "actors/cluster/moves.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "gateway/apply/apply.hpp"
@@ -131,6 +132,12 @@ void post_instance(const rest_request& from) {
     return body->read([&](schema::RenameInstance::Reader post) { send_migration(from, post); });
   ask_async(from, role::instances,
             letter_to_instance{target(from), envelope<schema::RenameInstance>{*body, from.head}});
+}
+
+void post_instance_update(const rest_request& from) {
+  auto body = body_of<schema::UpdateApplication>(from);
+  if (!body) return reply_error(from, body.error());
+  ask_async(from, role::moves, update_application{from.parameter(0), {*body, from.head}});
 }
 
 void post_rebuild(const rest_request& from) {

@@ -2,6 +2,7 @@
 #include "gateway/rest/routes.hpp"
 #include "gateway/views/file_events.hpp"
 #include "gateway/views/instance_logs.hpp"
+#include "gateway/views/instance_output.hpp"
 #include "gateway/views/json_lists.hpp"
 
 namespace troupe {
@@ -62,6 +63,14 @@ void remove_log(const rest_request& from, kind which) {
 }
 
 } // namespace
+
+void get_instance_output(const rest_request& from) {
+  read_output(
+      from.with(),
+      {from.head->project, from.parameter(0), std::string{from.http->parameter("after")},
+       is_true(from.http->parameter("wait"))},
+      [from](const auto& piece) { piece ? reply_sync(from, to_json(*piece)) : reply_error(from, piece.error()); });
+}
 
 void get_instance_logs(const rest_request& from) { list_logs(from, kind::log); }
 void get_instance_log(const rest_request& from) { send_log(from, kind::log); }

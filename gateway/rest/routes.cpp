@@ -115,6 +115,8 @@ constexpr route own_routes[] = {
     {"GET", "/1.0/instances/{name}/retention", access::project, get_retention},
     {"POST", "/1.0/instances/{name}/retention", access::project, post_retention},
     {"POST", "/1.0/instances/{name}/rebuild", access::project, post_rebuild},
+    {"POST", "/1.0/instances/{name}/update", access::project, post_instance_update},
+    {"GET", "/1.0/instances/{name}/output", access::project, get_instance_output},
     {"GET", "/1.0/instances/{name}/backups", access::project, get_backups},
     {"POST", "/1.0/instances/{name}/backups", access::project, post_backups},
     {"GET", "/1.0/instances/{name}/backups/{backup}", access::project, get_backup},

@@ -120,6 +120,8 @@ void put_instance(const rest_request&);
 void patch_instance(const rest_request&);
 void post_instance(const rest_request&);
 void post_rebuild(const rest_request&);
+void post_instance_update(const rest_request&);
+void get_instance_output(const rest_request&);
 void delete_instance_(const rest_request&);
 void get_instance_state(const rest_request&);
 void put_instance_state(const rest_request&);

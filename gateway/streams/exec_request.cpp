@@ -1,5 +1,6 @@
 #include "gateway/streams/exec_request.hpp"
 
+#include "actors/config/application.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/instance_lifecycle.hpp"
 #include "gateway/views/visible_operation.hpp"
@@ -19,9 +20,7 @@ constexpr std::string_view default_path =
 
 // What LXD puts into the environment where the client and the instance say nothing.
 config_map environment_of(schema::ExecInstance::Reader post, const expansion& effective) {
-  config_map out;
-  for (auto& [key, value] : effective.config)
-    if (key.starts_with("environment.")) out.insert_or_assign(key.substr(12), value);
+  auto out = environment_in(effective.config);
   for (auto& [key, value] : to_map(post.getEnvironment())) out.insert_or_assign(key, value);
   out.emplace("PATH", default_path);
   if (post.getUser() == 0) {
@@ -39,6 +38,8 @@ std::shared_ptr<exec_plan> plan_of(schema::ExecInstance::Reader post, const expa
   plan->uid = post.getUser();
   plan->gid = post.getGroup();
   plan->cwd = text(post.getCwd());
+  if (plan->cwd.empty() && is_application(effective.config))
+    plan->cwd = with_image_defaults(effective.config).at("oci.cwd");
   plan->interactive = post.getInteractive();
   plan->width = static_cast<uint16_t>(std::clamp(post.getWidth(), 0, 65535));
   plan->height = static_cast<uint16_t>(std::clamp(post.getHeight(), 0, 65535));

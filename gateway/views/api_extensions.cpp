@@ -405,39 +405,43 @@ constexpr std::string_view extension_names[] = {
     "projects_force_delete",
     "instance_force_delete",
     "operation_metadata_entity_url",
+    "instance_oci",
+    "instance_oci_entrypoint",
     "disk_volume_subpath",
     "storage_initial_owner",
     "custom_volume_sftp",
     "file_storage_volume",
     "troupe_operation_progress",
-    "troupe_sinks",            // ours: see docs/how-to/sinks.md
-    "troupe_backup_jobs",      // ours: see docs/how-to/backup-jobs.md
-    "troupe_replication_jobs", // ours: see docs/how-to/replication.md
-    "troupe_export_stream",    // ours: see docs/how-to/backups.md
-    "troupe_exec_attach",      // ours: see docs/how-to/instances.md
-    "troupe_figures",          // ours: see docs/reference/metrics.md
-    "troupe_image_catalog",    // ours: see docs/how-to/images.md
-    "troupe_portable_cursor",  // ours: see docs/reference/events.md
-    "troupe_event_history",    // ours: see docs/reference/events.md
-    "troupe_volume_url",       // ours: see docs/how-to/volumes.md
-    "troupe_actors",           // ours: see docs/reference/actors.md
-    "troupe_resource_kinds",   // ours: see docs/reference/resource-kinds.md
-    "troupe_cloud",            // ours: see docs/how-to/cloud.md
-    "troupe_browser_login",    // ours: see docs/how-to/authentication.md
-    "troupe_apply",            // ours: see docs/how-to/apply.md
-    "troupe_revert",           // ours: see docs/how-to/undo.md
-    "troupe_ids",              // ours: see docs/reference/ids.md
-    "troupe_trash",            // ours: see docs/how-to/trash.md
-    "troupe_backup_proof",     // ours: see docs/how-to/backup-jobs.md
-    "troupe_what_if",          // ours: see docs/how-to/high-availability.md
-    "troupe_cloud_repair",     // ours: see docs/how-to/cloud-repair.md
-    "troupe_watch",            // ours: see docs/how-to/controllers.md
-    "troupe_tenants",          // ours: see docs/how-to/tenants.md
-    "troupe_documents",        // ours: see docs/how-to/apply.md
-    "troupe_overview",         // ours: see docs/reference/metrics.md
-    "troupe_usage_history",    // ours: see docs/reference/metrics.md
-    "troupe_token_expiry",     // ours: see docs/how-to/authentication.md
-    "troupe_pages",            // ours: see docs/reference/rest-api.md
+    "troupe_sinks",              // ours: see docs/how-to/sinks.md
+    "troupe_backup_jobs",        // ours: see docs/how-to/backup-jobs.md
+    "troupe_replication_jobs",   // ours: see docs/how-to/replication.md
+    "troupe_export_stream",      // ours: see docs/how-to/backups.md
+    "troupe_exec_attach",        // ours: see docs/how-to/instances.md
+    "troupe_figures",            // ours: see docs/reference/metrics.md
+    "troupe_image_catalog",      // ours: see docs/how-to/images.md
+    "troupe_portable_cursor",    // ours: see docs/reference/events.md
+    "troupe_event_history",      // ours: see docs/reference/events.md
+    "troupe_volume_url",         // ours: see docs/how-to/volumes.md
+    "troupe_actors",             // ours: see docs/reference/actors.md
+    "troupe_resource_kinds",     // ours: see docs/reference/resource-kinds.md
+    "troupe_cloud",              // ours: see docs/how-to/cloud.md
+    "troupe_browser_login",      // ours: see docs/how-to/authentication.md
+    "troupe_apply",              // ours: see docs/how-to/apply.md
+    "troupe_revert",             // ours: see docs/how-to/undo.md
+    "troupe_ids",                // ours: see docs/reference/ids.md
+    "troupe_trash",              // ours: see docs/how-to/trash.md
+    "troupe_backup_proof",       // ours: see docs/how-to/backup-jobs.md
+    "troupe_what_if",            // ours: see docs/how-to/high-availability.md
+    "troupe_cloud_repair",       // ours: see docs/how-to/cloud-repair.md
+    "troupe_watch",              // ours: see docs/how-to/controllers.md
+    "troupe_tenants",            // ours: see docs/how-to/tenants.md
+    "troupe_documents",          // ours: see docs/how-to/apply.md
+    "troupe_overview",           // ours: see docs/reference/metrics.md
+    "troupe_usage_history",      // ours: see docs/reference/metrics.md
+    "troupe_token_expiry",       // ours: see docs/how-to/authentication.md
+    "troupe_pages",              // ours: see docs/reference/rest-api.md
+    "troupe_applications",       // ours: see docs/how-to/applications.md
+    "troupe_apply_dependencies", // ours: see docs/how-to/apply.md
 };
 
 } // namespace

@@ -2,6 +2,7 @@
 
 #include "actors/storage/image_replicas.hpp"
 #include "backends/image/image_form.hpp"
+#include "runtime/base/oci_archive.hpp"
 
 namespace troupe {
 
@@ -12,6 +13,9 @@ outcome<http_response> image_export(services& with, const std::string& fingerpri
   http_response out;
   out.headers.emplace_back("Content-Type", form->content_type);
   if (!split) out.headers.emplace_back("Content-Disposition", "inline;filename=" + form->filename);
+  // Incus' client then does not expect the file's hash to be the fingerprint.
+  if (!split && oci::image_archive::of_file(form->parts.front().file.get()).value_or(std::nullopt))
+    out.headers.emplace_back("X-Incus-Type", "oci");
   for (auto& part : form->parts)
     if (part.file)
       out.body.emplace_back(file_range{std::move(part.file), 0, part.size});

@@ -30,6 +30,8 @@ outcome<void> check_dhcp_ports(const bridge_plan& plan);
 /// Writes the host's file NETWORK/dnsmasq.hosts/KEY (atomically); an equal one is left alone. dnsmasq notices new files
 /// only. Calls for different keys may run in parallel.
 outcome<dhcp_notice> add_dhcp_host(const std::string& dir, const dhcp_host& host);
+/// Writes or removes the host's file in DIR/dnsmasq.aliases. Call it after `add_dhcp_host`, which validates the host.
+outcome<dhcp_notice> set_dns_aliases(const std::string& dir, const dhcp_host& host, const std::string& domain);
 /// Removes it and what an interrupted add left; gone already is fine.
 outcome<dhcp_notice> remove_dhcp_host(const std::string& dir, const std::string& key);
 /// All hosts the directory knows, to reconcile with; no directory: none.

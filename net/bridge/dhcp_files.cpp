@@ -48,10 +48,12 @@ outcome<dhcp_account> find_dhcp_account() {
 
 std::string lease_path(const std::string& dir) { return dir + "/dnsmasq.leases"; }
 std::string hosts_path(const std::string& dir) { return dir + "/dnsmasq.hosts"; }
+std::string aliases_path(const std::string& dir) { return dir + "/dnsmasq.aliases"; }
 
 outcome<void> prepare_dhcp_dir(const std::string& dir, const dhcp_account& account) {
   TRY(open_own_dir(dir, 0710, account.gid));
   TRY(open_own_dir(hosts_path(dir), 0750, account.gid));
+  TRY(open_own_dir(aliases_path(dir), 0750, account.gid));
   unique_fd leases{open(lease_path(dir).c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600)};
   if (!leases) return fail_errno(errno, "Cannot create " + lease_path(dir));
   return {};

@@ -19,6 +19,7 @@ outcome<dhcp_account> find_dhcp_account();
 
 std::string lease_path(const std::string& dir);
 std::string hosts_path(const std::string& dir);
+std::string aliases_path(const std::string& dir);
 
 /// Makes DIR, DIR/dnsmasq.hosts and an empty lease file, with their owners and modes; what is right is left alone.
 outcome<void> prepare_dhcp_dir(const std::string& dir, const dhcp_account& account);

@@ -1,7 +1,9 @@
+#include "messages/try.hpp"
 #include "net/bridge/dhcp.hpp"
 #include "net/bridge/dhcp_files.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
+#include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
@@ -104,12 +106,30 @@ outcome<dhcp_notice> add_dhcp_host(const std::string& dir, const dhcp_host& host
   return found ? dhcp_notice::sighup : dhcp_notice::none;
 }
 
+outcome<dhcp_notice> set_dns_aliases(const std::string& dir, const dhcp_host& host, const std::string& domain) {
+  const auto path = aliases_path(dir) + '/' + host.key;
+  if (host.aliases.empty() || host.ipv4.empty()) {
+    if (unlink(path.c_str()) == 0) return dhcp_notice::sighup;
+    return errno == ENOENT ? outcome<dhcp_notice>{dhcp_notice::none} : fail_errno(errno, "Cannot remove " + path);
+  }
+  auto line = host.ipv4;
+  for (const auto& name : host.aliases)
+    line.append(" ").append(name).append(".").append(domain).append(" ").append(name);
+  if (read_small_file(AT_FDCWD, path) == (line += '\n')) return dhcp_notice::none;
+  auto aliases = TRY(open_path(aliases_path(dir), O_RDONLY | O_DIRECTORY | O_NOFOLLOW));
+  auto account = TRY(find_dhcp_account());
+  TRY(write_unfinished(aliases.get(), host, line, account.gid));
+  if (renameat(aliases.get(), unfinished(host.key).c_str(), aliases.get(), host.key.c_str()) != 0)
+    return fail_errno(errno, "Cannot write " + path);
+  return dhcp_notice::sighup;
+}
+
 outcome<dhcp_notice> remove_dhcp_host(const std::string& dir, const std::string& key) {
   if (!is_key(key)) return fail(fault::invalid, "The name of a DHCP host's file is malformed");
   auto hosts = open_hosts(dir);
   if (!hosts && hosts.error().code == fault::not_found) return dhcp_notice::none;
   if (!hosts) return tl::unexpected{hosts.error()};
-  auto notice = dhcp_notice::none;
+  auto notice = TRY(set_dns_aliases(dir, {key}, ""));
   if (unlinkat(hosts->get(), key.c_str(), 0) == 0)
     notice = dhcp_notice::sighup;
   else if (errno != ENOENT)

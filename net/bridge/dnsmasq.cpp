@@ -80,6 +80,7 @@ void add_dns(arguments& to, const bridge_plan& plan, const std::string& dir) {
   to.insert(to.end(), {"--no-hosts", "--domain=" + plan.domain, "--local=/" + plan.domain + "/",
                        "--interface-name=_gateway." + plan.domain + "," + plan.name});
   if (plan.dns_mode == "managed") to.push_back("--dhcp-ignore-names"); // a client cannot take another one's name
+  to.push_back("--addn-hosts=" + aliases_path(dir));
   if (plan.overlay) to.push_back("--addn-hosts=" + peer_hosts_path(dir));
   // The host's resolver may send these queries to the bridge, so passing them on could loop.
   if (gives_v4(plan))

@@ -82,8 +82,11 @@ public:
     };
     for (auto& key : remove)
       if (auto done = remove_dhcp_host(of.dir, key); !add(done)) return done;
-    for (auto& host : enter)
+    for (auto& host : enter) {
       if (auto done = add_dhcp_host(of.dir, host); !add(done)) return done;
+      auto domain = host.aliases.empty() ? "" : plan_of(of).value_or(bridge_plan{}).domain;
+      if (auto done = set_dns_aliases(of.dir, host, domain); !add(done)) return done;
+    }
     return notice;
   }
 

@@ -1,7 +1,8 @@
 // troupe-proxy: passes connections from one side of an instance's border to the other, for one proxy device. It listens
 // on one side, steps over, and connects there. It ends with the instance's init, whoever is there to tell it.
 //
-//   troupe-proxy WHOSE LEADER host|inside LISTEN CONNECT header|plain UID:GID:MODE RUN_UID:RUN_GID ID_BASE
+//   troupe-proxy WHOSE LEADER host|inside|application LISTEN CONNECT
+//                header|plain UID:GID:MODE RUN_UID:RUN_GID ID_BASE
 //
 // Descriptor 3 gets an empty line when it listens, or a line that says why it cannot.
 
@@ -115,6 +116,7 @@ int main(int argc, char** argv) {
   ::alarm(0);
   ::close(ready);
   forwarder all{std::move(*listeners), *connect, std::strcmp(argv[6], "header") == 0, is_guest_path};
+  if (std::strcmp(argv[3], "application") == 0 && connect->host == "0.0.0.0") all.connect_to_first_nic();
   all.run(alive.get(), signals.get());
   return 0;
 }

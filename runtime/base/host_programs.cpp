@@ -24,6 +24,7 @@ constexpr host_program program_rows[] = {
     {"qemu-system-x86_64", "x86_64 VMs", "qemu-system-x86", "qemu-system-x86", "qemu-desktop", "--version", "6.2"},
     {"restic", "backup jobs", "restic", "restic", "restic", "version", "0.14"},
     {"rsync", "transfers between servers", "rsync", "rsync", "rsync", "--version"},
+    {"skopeo", "pulling OCI images", "skopeo", "skopeo", "skopeo", "--version", "1.6"},
     {"swtpm", "TPM devices", "swtpm", "swtpm", "swtpm", "--version"},
     {"virtiofsd", "directories in VMs", "virtiofsd", "virtiofsd", "virtiofsd", {}, {},
      "/usr/lib/qemu/virtiofsd /usr/libexec/virtiofsd /usr/lib/virtiofsd"},

@@ -91,9 +91,9 @@ class IncusTest(DaemonTest):
 
     def test_keys_that_only_incus_has_are_refused_by_name(self):
         name = self.daemon.name("key")
-        done = run(INCUS, "init", "busybox", name, "-c", "oci.entrypoint=/bin/sh", env=self.env, check=False)
+        done = run(INCUS, "init", "busybox", name, "-c", "limits.memory.oom_priority=5", env=self.env, check=False)
         self.assertNotEqual(done.returncode, 0)
-        self.assertIn("oci.entrypoint", done.stderr)
+        self.assertIn("limits.memory.oom_priority", done.stderr)
 
 
 if __name__ == "__main__":

@@ -123,12 +123,17 @@ class Requests(Api, DaemonTest):
         self.daemon.turn("start", name)
         self.assertEqual(self.read(name), "monday")
 
-    def test_an_application_container_is_refused(self):
+    def test_an_application_container_of_incus_runs_as_its_bundle_says(self):
         archive = self.export(f"{INSTANCES}/{self.create()}")
         index = yaml.safe_load(members_of(archive)["backup/index.yaml"])
         index["config"]["container"]["config"]["volatile.container.oci"] = "true"
-        changed = with_members(archive, {"backup/index.yaml": json.dumps(index, default=str).encode()})
-        self.assertIn("OCI", self.refusal("POST", INSTANCES, changed, {**BINARY, "X-LXD-name": "app"}))
+        process = {"args": ["sleep", "1000"], "env": ["A=b"], "cwd": "/tmp", "user": {"uid": 5, "gid": 6}}
+        changed = with_members(archive, {"backup/index.yaml": json.dumps(index, default=str).encode(), "backup/container/config.json": json.dumps({"process": process}).encode()})
+        name = self.daemon.name("app")
+        self.assertEqual(self.daemon.outcome("POST", INSTANCES, changed, {**BINARY, "X-LXD-name": name}), (200, ""))
+        self.daemon.turn("start", name)
+        self.assertEqual(self.daemon.exec(name, "sh", "-c", "echo $A $(stat -c %u:%g /proc/1) $(readlink /proc/1/cwd) $(cat /proc/1/comm)").stdout, "b 5:6 /tmp sleep\n")
+        self.assertIn("backup/container/config.json", members_of(self.export(f"{INSTANCES}/{name}")))
 
     def test_a_tarball_becomes_a_volume(self):
         def tarball(path):

@@ -3,7 +3,7 @@
 set(parsers
   actors/config/schedule.cpp actors/config/snapshot_pattern.cpp actors/config/time_layout.cpp
   backends/image/bounded_yaml.cpp backends/image/image_files.cpp backends/image/multipart.cpp backends/image/qcow2_header.cpp
-  backends/image/helper/deflate_blocks.cpp
+  backends/image/helper/deflate_blocks.cpp backends/image/oci/image_config.cpp backends/instance/application/dhcp_message.cpp
   backends/image/remote/simplestreams.cpp backends/image/template_engine.cpp backends/image/template_parse.cpp
   backends/instance/helper/confined.cpp backends/instance/helper/open_confined.cpp backends/instance/helper/sftp.cpp
   backends/instance/helper/tree_sync.cpp

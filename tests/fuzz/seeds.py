@@ -74,7 +74,21 @@ P256_GENERATOR = {"kty": "EC", "crv": "P-256",
                   "x": base64url(bytes.fromhex("6b17d1f2e12c4247f8bce6e563a440f277037d812deb33a0f4a13945d898c296")),
                   "y": base64url(bytes.fromhex("4fe342e2fe1a7f9b8ee7eb4a7c0f9e162bce33576b315ececbb6406837bf51f5"))}
 
+DHCP_HEAD = b"\x45" + bytes(8) + b"\x11" + bytes(10) + b"\0\x43\0\x44" + bytes(240) + b"\x63\x82\x53\x63\x35\x01\x05"
+OCI_BLOB = b'{"mediaType":"application/vnd.oci.image.%s","size":3,"digest":"sha256:' + b"a" * 64 + b'"}'
+
 SEEDS: dict[str, dict[str, bytes]] = {
+    "shell_words": {"valid-quotes": b"a 'b c' \"d\\\"\" e\\ f '' \\\n g", "invalid-open": b"a 'b"},
+    "oci_documents": {
+        "valid-manifest": b'{"config":%s,"layers":[%s]}' % (OCI_BLOB % b"config.v1+json", OCI_BLOB % b"layer.v1.tar"),
+        "valid-config": b'{"os":"linux","architecture":"arm","created":"2020-01-01T00:00:00Z","config":{"User":"a","Env":["A=b"],"Volumes":{"a/../b":{}},'
+                        b'"Healthcheck":{"Test":["CMD","x"],"Interval":1}}}',
+        "valid-bundle": b'{"process":{"args":["a"],"user":{"uid":1}}}',
+    },
+    "dhcp_reply": {
+        "valid-search": DHCP_HEAD + b"\x06\x04\x0a\0\0\x01\x0f\x03a\nb\x77\x09\x01a\x01b\0\x01c\xc0\x02\xff",
+        "valid-pointer-loop": DHCP_HEAD + b"\x77\x02\xc0\0",
+    },
     "http": {
         "valid-get": b"GET /1.0/instances/a%2Fb?recursion=1&filter=name+eq+c1 HTTP/1.1\r\nHost: t\r\nConnection: close\r\n\r\n",
         "valid-length": b"POST /1.0 HTTP/1.1\r\nHost: t\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n{}GET / HTTP/1.0\r\n\r\n",

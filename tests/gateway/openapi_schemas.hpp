@@ -3,6 +3,7 @@
 // The schemas of the OpenAPI document. The notation of a type: string, bool, integer, time, object, any, the name of a
 // shape or of a Cap'n Proto struct, [T] for a list, {T} for a map, A|B for either, and T? for T or null.
 
+#include "messages/application.capnp.h"
 #include "messages/apply.capnp.h"
 #include "messages/backup.capnp.h"
 #include "messages/certificate.capnp.h"
@@ -63,18 +64,19 @@ inline std::vector<capnp::StructSchema> named_structs() {
       s::IdentitiesTlsPost, s::ImageSpec, s::ImageAlias, s::ImageAliasEntry, s::ImagePut, s::ImagesPost,
       s::ImageExportPost, s::ImageAliasesPost, s::ImageAliasPut, s::ImageAliasRename, s::ImageMetadata, s::InstanceSpec,
       s::SnapshotSpec, s::CreateInstance, s::UpdateInstance, s::SnapshotsPost, s::SnapshotPut, s::SnapshotPost,
-      s::RetainedSnapshot, s::RebuildInstance, s::ChangeInstanceState, s::RenameInstance, s::ExecInstance,
-      s::InstanceConsole, s::InstanceState, s::UefiVariables, s::Rename, s::NetworkLease, s::NetworkState,
-      s::ProjectTotals, s::NetworkAclDecision, s::NetworkLoadBalancerState, s::NetworkFinding, s::Operation,
-      s::OperationDetails, s::Progress, s::OperationPlan, s::Server, s::Server::Environment, s::ServerPut,
-      s::SinkStatus, s::DeadLetter, s::JobState, s::JobResult, s::JobStatePost, s::StoredBackup, s::StoredBackupPost,
-      s::StoredBackupPut, s::StoredFile, s::ReplicaReport, s::PoolSpec, s::PoolsPost, s::PoolPut, s::VolumeSpec,
-      s::VolumesPost, s::VolumePut, s::VolumePost, s::PoolResources, s::VolumeState, s::VolumeSnapshotSpec,
-      s::VolumeSnapshotsPost, s::VolumeSnapshotPut, s::VolumeSnapshotPost, s::Warning, s::WarningPut, s::Cloud,
-      s::CloudPost, s::CloudPlan, s::CloudInventory, s::LossForecast, s::ApplyPost, s::RevertPost, s::ChangePlan,
-      s::Overview, s::BackupStatus, s::UsageHistory, s::IdentitiesBearerPost, s::IdentityBearerTokenPost,
-      s::IdentityBearerToken, s::Document, s::DocumentReleasePost, s::ResourceId, s::TrashEntry, s::TrashRestorePost,
-      s::HistoryErasePost, s::HistoryErasure, s::EventType, s::InstanceConditions>();
+      s::RetainedSnapshot, s::RebuildInstance, s::UpdateApplication, s::InstanceOutput, s::ChangeInstanceState,
+      s::RenameInstance, s::ExecInstance, s::InstanceConsole, s::InstanceState, s::UefiVariables, s::Rename,
+      s::NetworkLease, s::NetworkState, s::ProjectTotals, s::NetworkAclDecision, s::NetworkLoadBalancerState,
+      s::NetworkFinding, s::Operation, s::OperationDetails, s::Progress, s::OperationPlan, s::Server,
+      s::Server::Environment, s::ServerPut, s::SinkStatus, s::DeadLetter, s::JobState, s::JobResult, s::JobStatePost,
+      s::StoredBackup, s::StoredBackupPost, s::StoredBackupPut, s::StoredFile, s::ReplicaReport, s::PoolSpec,
+      s::PoolsPost, s::PoolPut, s::VolumeSpec, s::VolumesPost, s::VolumePut, s::VolumePost, s::PoolResources,
+      s::VolumeState, s::VolumeSnapshotSpec, s::VolumeSnapshotsPost, s::VolumeSnapshotPut, s::VolumeSnapshotPost,
+      s::Warning, s::WarningPut, s::Cloud, s::CloudPost, s::CloudPlan, s::CloudInventory, s::LossForecast, s::ApplyPost,
+      s::RevertPost, s::ChangePlan, s::Overview, s::BackupStatus, s::UsageHistory, s::IdentitiesBearerPost,
+      s::IdentityBearerTokenPost, s::IdentityBearerToken, s::Document, s::DocumentReleasePost, s::ResourceId,
+      s::TrashEntry, s::TrashRestorePost, s::HistoryErasePost, s::HistoryErasure, s::EventType,
+      s::InstanceConditions>();
 }
 
 /// An object that a handler composes. `parts`: the structs whose fields it has, and further fields as NAME:TYPE.

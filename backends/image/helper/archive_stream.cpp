@@ -19,7 +19,7 @@ constexpr uint64_t padding_max = 64 << 20;
 /// Only the serial thread uses it.
 class archive_stream::reader {
 public:
-  explicit reader(int fd) : fd_{fd} {}
+  explicit reader(const archive_file& file) : file_{file} {}
 
   block read() {
     if (ended_) return {{}, offset_, false};
@@ -78,7 +78,8 @@ private:
     offset_ -= input_.size();
     size_t size = 0;
     while (size < buffer_.size() && !at_end_of_file_) {
-      auto got = pread(fd_, buffer_.data() + size, buffer_.size() - size, static_cast<off_t>(offset_ + size));
+      auto wanted = std::min<uint64_t>(buffer_.size(), file_.size - offset_) - size;
+      auto got = pread(file_.fd, buffer_.data() + size, wanted, static_cast<off_t>(file_.offset + offset_ + size));
       if (got < 0 && errno != EINTR) return fail_errno(errno, "it cannot be read");
       at_end_of_file_ = got == 0;
       if (got > 0) size += static_cast<size_t>(got);
@@ -88,7 +89,7 @@ private:
     return {};
   }
 
-  const int fd_;
+  const archive_file file_;
   std::string buffer_ = std::string(stream_block_size, '\0');
   std::string_view input_; // the unused part of the buffer
   uint64_t offset_ = 0;    // of its end, in the file
@@ -97,7 +98,7 @@ private:
 };
 
 archive_stream::archive_stream(const archive_file& file, report& to)
-    : reader_{std::make_shared<reader>(file.fd)}, base_{file.base}, report_{to} {}
+    : reader_{std::make_shared<reader>(file)}, base_{file.base}, report_{to} {}
 
 outcome<std::string_view> archive_stream::next() {
   while (TRY(outcome<bool>{current_.more})) {

@@ -75,7 +75,7 @@ outcome<void> disk_sink::settle(int fd, const std::string& path, const attribute
   if (fchown(fd, attrs.uid, attrs.gid) != 0) return failed("set the owner of", path);
   if (fchmod(fd, attrs.mode) != 0) return failed("set the mode of", path);
   return set_xattrs(path, attrs, [&](const std::string& name, const std::string& value) {
-    if (name == default_acl && fd != file_.get()) return default_acls_.emplace_back(path, value), 0;
+    if (name == default_acl && fd != file_.get()) return default_acls_.insert_or_assign(path, value), 0;
     return fsetxattr(fd, name.c_str(), value.data(), value.size(), 0);
   });
 }
@@ -125,7 +125,7 @@ outcome<void> disk_sink::directory(const placement& at, const attributes& attrs)
   unique_fd fd{openat(*parent, name_of(at.path).data(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
   if (!fd) return failed("open the directory", at.path);
   if (auto ok = settle(fd.get(), at.path, attrs); !ok) return ok;
-  times_.emplace_back(at.path, attrs.modified);
+  times_.insert_or_assign(at.path, attrs.modified);
   parent_ = std::move(fd);
   parent_path_ = at.path;
   return {};
@@ -228,6 +228,14 @@ outcome<void> disk_sink::end_file(const attributes& attrs) {
   if (futimens(file_.get(), times) != 0) return failed("set the times of", file_path_);
   file_.reset();
   return {};
+}
+
+outcome<void> disk_sink::remove(const std::string& path, entry_kind kind) {
+  const int parent = TRY(parent_of(path));
+  times_.erase(path);
+  default_acls_.erase(path);
+  bool is_gone = unlinkat(parent, name_of(path).data(), kind == entry_kind::directory ? AT_REMOVEDIR : 0) == 0;
+  return is_gone ? outcome<void>{} : failed("remove", path);
 }
 
 outcome<void> disk_sink::finish() {

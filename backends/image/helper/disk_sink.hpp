@@ -4,6 +4,7 @@
 #include "messages/unique_fd.hpp"
 
 #include <functional>
+#include <map>
 
 namespace troupe::unpack {
 
@@ -23,6 +24,7 @@ public:
   outcome<void> begin_file(const placement& at, uint64_t size) override;
   outcome<void> write(uint64_t offset, const char* data, size_t size) override;
   outcome<void> end_file(const attributes& attrs) override;
+  outcome<void> remove(const std::string& path, entry_kind kind) override;
   outcome<void> finish() override;
   const omissions& skipped_devices() const noexcept { return skipped_devices_; }
   const omissions& skipped_attributes() const noexcept { return skipped_attributes_; }
@@ -45,8 +47,8 @@ private:
   std::optional<uint64_t> tree_;
   unique_fd parent_; // of the last entry: entries come in runs
   std::string parent_path_;
-  std::vector<std::pair<std::string, timespec>> times_; // of directories: set at the end, filling them changes them
-  std::vector<std::pair<std::string, std::string>> default_acls_; // the same: new entries would inherit them
+  std::map<std::string, timespec> times_;           // of directories: set at the end, filling them changes them
+  std::map<std::string, std::string> default_acls_; // the same: new entries would inherit them
   unique_fd file_;
   std::string file_path_;
   uint64_t file_size_ = 0;

@@ -12,7 +12,8 @@ namespace troupe::unpack {
 struct archive_file {
   int fd = -1;
   uint64_t size = 0;
-  uint64_t base = 0; // where it starts in the sum of all archives, for progress
+  uint64_t base = 0;   // where it starts in the sum of all archives, for progress
+  uint64_t offset = 0; // of a tar that is a part of the file
 };
 
 /// Says of each entry of a tarball where it goes.

@@ -15,7 +15,7 @@
 namespace troupe::unpack {
 namespace {
 
-constexpr const char* parts[] = {"metadata.yaml", "templates", boot_folder, "rootfs"};
+constexpr const char* parts[] = {"metadata.yaml", "config.json", "templates", boot_folder, "rootfs"};
 
 tl::unexpected<error> stuck(const std::string& path, int number = errno) {
   return fail_errno(number, "Cannot pack \"" + path.substr(0, 200) + "\"");

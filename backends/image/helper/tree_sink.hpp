@@ -37,6 +37,8 @@ public:
   virtual outcome<void> begin_file(const placement& at, uint64_t size) = 0;
   virtual outcome<void> write(uint64_t offset, const char* data, size_t size) = 0;
   virtual outcome<void> end_file(const attributes& attrs) = 0;
+  /// Removes an earlier entry. A directory is empty by then.
+  virtual outcome<void> remove(const std::string& /*path*/, entry_kind) { return {}; }
   /// Everything came: settle times. The daemon syncs the volume.
   virtual outcome<void> finish() = 0;
 };

@@ -2,6 +2,7 @@
 
 #include "backends/image/image_files.hpp"
 #include "backends/image/image_receiver.hpp"
+#include "backends/image/oci/registry.hpp"
 #include "backends/image/remote/file_fetch.hpp"
 #include "backends/image/remote/image_protocol.hpp"
 #include "messages/percent.hpp"
@@ -16,6 +17,7 @@ constexpr image_protocol protocols[] = {
     {"lxd", ask_lxd, list_lxd},
     {"incus", ask_lxd, list_lxd}, // the same requests
     {"direct", ask_direct, nullptr},
+    {"oci", oci::ask_registry, nullptr},
 };
 
 const image_protocol* find_protocol(std::string_view name) {

@@ -10,11 +10,12 @@ class list_cache;
 
 /// An image elsewhere, as somebody names it.
 struct image_place {
-  std::string protocol;                  // "simplestreams", "lxd", "direct"
+  std::string protocol;                  // "simplestreams", "lxd", "direct", "oci"
   std::string server;                    // https URL; of "direct" that of the image itself
   std::string project = {}, secret = {}; // of "lxd": where it is, and what opens it if it is not public
   wanted_image what;
   web_route by = {};
+  std::string credentials = {}; // of "oci": USER:PASSWORD, which is never stored
 };
 
 /// fault::invalid: no such protocol, or no usable URL.
@@ -25,6 +26,7 @@ struct server_call {
   list_cache& lists;
   const cancel_token& stop;
   bool newest = false; // a product list that was fetched a few minutes ago is not good enough
+  std::string spool = {};
 };
 
 /// Asks the server which image that is. Blocks while the server sends. Each error names the server.

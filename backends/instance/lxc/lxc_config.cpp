@@ -1,6 +1,7 @@
 #include "backends/instance/lxc/lxc_config.hpp"
 
 #include "backends/host/apparmor.hpp"
+#include "backends/instance/application/launch_paths.hpp"
 #include "backends/instance/lxc/cgroup_names.hpp"
 #include "backends/instance/lxc/lxc_limits.hpp"
 #include "backends/instance/lxc/lxcfs_mounts.hpp"
@@ -153,12 +154,27 @@ void add_nics(settings& out, const boot_plan& plan) {
   }
 }
 
+void add_application(settings& out) {
+  constexpr item items[] = {
+      {"lxc.init.cmd", launch::program_path},
+      {"lxc.cap.drop", "sys_boot"},     // only the daemon can start it again
+      {"lxc.console.buffer.size", ""}, // at a stop, liblxc would replace the log by this buffer
+      {"lxc.console.rotate", "1"},
+      {"lxc.sysctl.net.ipv4.ip_unprivileged_port_start", "0"},
+      {"lxc.mount.entry", "shm dev/shm tmpfs nosuid,nodev,mode=1777,create=dir 0 0"},
+  };
+  for (const auto& [key, value] : items) out.emplace_back(key, value);
+  out.emplace_back("lxc.console.size", std::to_string(launch::log_bytes_max));
+  out.emplace_back("lxc.mount.entry",
+                   std::string{"/ "} + (launch::image_path + 1) + " none bind,relative,create=dir 0 0");
+}
+
 /// Keys that are liblxc's own under another name, e.g. environment.TERM=x -> lxc.environment = TERM=x.
 void add_passed_keys(settings& out, const boot_plan& plan) {
   for (const auto& [key, value] : plan.config) {
     std::string_view name = key;
     auto rest = [&](std::string_view prefix) { return std::string{name.substr(prefix.size())}; };
-    if (name.starts_with("environment."))
+    if (name.starts_with("environment.") && !plan.is_application)
       out.emplace_back("lxc.environment", rest("environment.") + "=" + value);
     else if (name.starts_with("linux.sysctl."))
       out.emplace_back("lxc.sysctl." + rest("linux.sysctl."), value);
@@ -355,6 +371,7 @@ outcome<settings> make_settings(const boot_plan& plan, const id_maps& maps, cons
   add_devices(out, plan, host);
   add_nics(out, plan);
   TRY(add_limits(out, plan, host));
+  if (plan.is_application) add_application(out);
   add_passed_keys(out, plan);
   add_datasets(out, plan);
   TRY(add_raw(out, get(plan.config, "raw.lxc")));

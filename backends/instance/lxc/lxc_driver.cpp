@@ -180,6 +180,10 @@ public:
     return ask_init(leader);
   }
 
+  outcome<void> signal_stop(const std::string& key, pid_t leader, int signal) override {
+    hold_overlay(key, leader);
+    return signal_process(leader, signal);
+  }
   outcome<void> kill(const std::string& key, pid_t leader) override {
     hold_overlay(key, leader);
     auto killed = signal_process(leader, SIGKILL);

@@ -123,6 +123,7 @@ job_request start_request(const job_address& job, const boot_plan& plan, const i
     start.setLogFile(plan.log_dir + "/lxc.log");
     start.setPrefix(cgroup_prefix);
     start.setLxcfs(lxcfs_tree);
+    start.setIsApplication(plan.is_application);
   });
 }
 

@@ -404,7 +404,7 @@ outcome<void> copy_layers_into_volume(const root_mount& root, int volume) {
     if (renameat(volume, (flat_copy + ('/' + name)).c_str(), volume, name.c_str()) == 0) return {};
     return errno == ENOENT && name != "rootfs" ? outcome<void>{} : fail_errno(errno, "Cannot move " + name);
   };
-  for (const char* name : {"metadata.yaml", "templates"})
+  for (const char* name : {"metadata.yaml", "config.json", "templates"})
     if (auto moved = publish(name); !moved) return moved;
   if (auto moved = move_tpm_directories(root.upper, root.folder); !moved) return moved;
   if (syncfs(volume) != 0) return fail_errno(errno, "Cannot write the volume " + root.folder + " to the disk");

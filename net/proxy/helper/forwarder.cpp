@@ -4,9 +4,13 @@
 #include "net/proxy/helper/socket_address.hpp"
 
 #include <algorithm>
+#include <arpa/inet.h>
+#include <bit>
 #include <cerrno>
 #include <memory>
+#include <net/if.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 namespace troupe::proxy {
@@ -106,6 +110,19 @@ std::string header_of(int client) {
   return "PROXY " + address_words(from, to) + "\r\n";
 }
 
+/// The IPv4 address of the NIC whose name sorts first. Empty: there is none.
+std::string address_of_first_nic() {
+  std::vector<ifreq> all(64);
+  ifconf list{static_cast<int>(all.size() * sizeof(ifreq)), {reinterpret_cast<char*>(all.data())}};
+  const unique_fd any{::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)};
+  all.resize(::ioctl(any.get(), SIOCGIFCONF, &list) == 0 ? static_cast<size_t>(list.ifc_len) / sizeof(ifreq) : 0);
+  auto name = [](const ifreq& nic) { return std::string_view{nic.ifr_name}; };
+  std::erase_if(all, [&](const ifreq& nic) { return name(nic) == "lo"; });
+  return all.empty()
+             ? ""
+             : ::inet_ntoa(std::bit_cast<sockaddr_in>(std::ranges::min_element(all, {}, name)->ifr_addr).sin_addr);
+}
+
 } // namespace
 
 struct forwarder::stream {
@@ -165,6 +182,7 @@ void forwarder::pause_listeners(bool pause) {
 
 unique_fd forwarder::connect_to(size_t index) {
   auto target = to_;
+  if (to_first_nic_ && (target.host = address_of_first_nic()).empty()) return {};
   unique_fd file;
   if (is_guest_path_) { // connect would follow the guest's links through /proc, with the host's privileges
     file = open_without_magic_links(to_.host.c_str(), O_PATH);

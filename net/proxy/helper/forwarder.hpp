@@ -40,7 +40,11 @@ public:
   ~forwarder();
   void run(int leader, int signals);
 
+  /// Instead of the target's address. Many images trust a connection from the loopback address.
+  void connect_to_first_nic() { to_first_nic_ = true; }
+
 private:
+  bool to_first_nic_ = false;
   struct stream;  // two sockets and what is on its way between them
   struct session; // of datagrams: one client's socket on the other side
   using clock = std::chrono::steady_clock;

@@ -9,7 +9,9 @@
 
 #include <cerrno>
 #include <fcntl.h>
+#include <filesystem>
 #include <linux/mount.h>
+#include <linux/openat2.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -129,6 +131,29 @@ outcome<void> make_target(const device_tree& tree, const std::string& path) {
   return {};
 }
 
+/// liblxc refuses a mount point behind a symbolic link, and images declare volumes in /var/run. A path that leads into
+/// /dev, or has a character that a mount entry cannot have, stays as it is, and is refused then.
+std::string without_links(const std::string& root, const std::string& path) {
+  const unique_fd top{::open(root.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)};
+  auto name_of = [](const unique_fd& file) {
+    std::error_code failed;
+    return std::filesystem::read_symlink("/proc/self/fd/" + std::to_string(file.get()), failed).string();
+  };
+  open_how how{O_PATH | O_CLOEXEC, 0, RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS};
+  for (size_t end = path.size(); end > 0 && end != path.npos && !path.starts_with("/dev/");
+       end = path.rfind('/', end - 1)) {
+    const unique_fd found{
+        static_cast<int>(::syscall(SYS_openat2, top.get(), path.substr(0, end).c_str(), &how, sizeof how))};
+    if (!found) continue;
+    auto resolved = name_of(found).erase(0, name_of(top).size()) + path.substr(end);
+    return resolved.empty() || (resolved + '/').starts_with("/dev/") ||
+                   resolved.find_first_of("\t\n\r\\") != resolved.npos
+               ? path
+               : resolved;
+  }
+  return path;
+}
+
 } // namespace
 
 outcome<device_tree> open_mount(schema::MountView::Reader from, const id_maps& ids) {
@@ -187,7 +212,8 @@ outcome<void> attach(const device_tree& tree, const std::string& path) {
   return attach(tree, target.get());
 }
 
-outcome<std::vector<std::string>> stage_devices(const std::string& stage, schema::StartJob::Reader request) {
+outcome<std::vector<std::string>> stage_devices(const std::string& stage, const std::string& root,
+                                                schema::StartJob::Reader request) {
   std::vector<std::string> entries;
   auto ids = maps_of(request.getRoot());
   auto place = [&](const device_tree& tree, const std::string& path, bool recursive, bool readonly) -> outcome<void> {
@@ -199,7 +225,9 @@ outcome<std::vector<std::string>> stage_devices(const std::string& stage, schema
   for (auto mount : request.getMounts()) {
     auto tree = open_mount(mount, ids);
     if (!tree) return tl::unexpected{tree.error()};
-    auto done = place(*tree, text(mount.getPath()), mount.getRecursive(), mount.getReadonly());
+    auto done =
+        place(*tree, request.getIsApplication() ? without_links(root, text(mount.getPath())) : text(mount.getPath()),
+              mount.getRecursive(), mount.getReadonly());
     if (!done) return tl::unexpected{done.error()};
   }
   for (auto node : request.getNodes()) {

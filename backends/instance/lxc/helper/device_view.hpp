@@ -26,6 +26,7 @@ outcome<void> attach(const device_tree& tree, const std::string& path);
 outcome<void> attach(const device_tree& tree, int target);
 
 /// For a boot: makes all of them below `stage`, which is this process's own, and says how liblxc mounts them.
-outcome<std::vector<std::string>> stage_devices(const std::string& stage, schema::StartJob::Reader request);
+outcome<std::vector<std::string>> stage_devices(const std::string& stage, const std::string& root,
+                                                schema::StartJob::Reader request);
 
 } // namespace troupe::lxc

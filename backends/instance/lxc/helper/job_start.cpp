@@ -72,6 +72,13 @@ std::string console_log_beside(const std::string& log_file) {
   return log_file.substr(0, log_file.rfind('/')) + "/console.log";
 }
 
+// An application's console log continues across starts.
+void keep_former_logs(schema::StartJob::Reader request) {
+  auto keep = [](const std::string& log) { ::rename(log.c_str(), (log + ".old").c_str()); };
+  keep(text(request.getLogFile()));
+  if (!request.getIsApplication()) keep(console_log_beside(text(request.getLogFile())));
+}
+
 outcome<void> configure(lxc_container* c, schema::StartJob::Reader request, const root_view& view,
                         const std::vector<std::string>& devices) {
   auto set = [&](const std::string& key, const std::string& value) -> outcome<void> {
@@ -140,11 +147,11 @@ outcome<void> run_start(job_context& job, schema::StartJob::Reader request) {
   auto view = assemble_for_boot(job.stage, request.getRoot());
   if (!view) return tl::unexpected{view.error()};
   if (lxcfs) stage_lxcfs(job.stage, lxcfs.get());
-  auto devices = stage_devices(job.stage, request);
+  auto devices = stage_devices(job.stage, view->path, request);
   if (!devices) return tl::unexpected{devices.error()};
   if (auto files = write_boot_files(*view, request.getFiles()); !files) return files;
   auto log_file = text(request.getLogFile());
-  for (auto& log : {log_file, console_log_beside(log_file)}) ::rename(log.c_str(), (log + ".old").c_str());
+  keep_former_logs(request);
   if (auto configured = configure(c, request, *view, *devices); !configured) return configured;
   c->want_daemonize(c, true);
   ::signal(SIGPIPE, SIG_DFL); // the daemon ignores it, and what is ignored would stay so for everything inside

@@ -68,7 +68,7 @@ outcome<void> run_console_log(job_context& job, bool clear) {
   log.clear = clear;
   log.read_max = &size;
   int result = (*c)->console_log(c->get(), &log);
-  if (result == -ENODATA || result == -ENOENT)
+  if (result == -ENODATA || result == -ENOENT || result == -EFAULT) // the last: it has no buffer
     size = 0;
   else if (result < 0)
     return fail_errno(-result, "Cannot read the console of the instance");

@@ -1,0 +1,28 @@
+#pragma once
+
+#include "actors/operations/saga.hpp"
+#include "actors/projects/instance_admission.hpp"
+
+namespace troupe {
+
+/// The custom volumes for the VOLUME paths of an application's image. They are created in the instance's saga.
+class image_volumes {
+public:
+  /// Adds a disk to the draft for each such path that has none. `properties`: the image's, as config keys.
+  void add_missing(const snapshot& records, const config_map& properties, instance_draft& to);
+  /// Gives the copy of an instance its own copies of those volumes, because two applications cannot share their data.
+  void copy_from(const snapshot& records, const std::string& project, const device_map& original, instance_draft& to);
+  /// Call it after `admitted_instance::bind`.
+  outcome<void> create_in(saga& plan, const admitted_instance& it) const;
+
+private:
+  struct wanted_volume {
+    std::string pool, name, path;
+    std::string source = {}, source_project = {}; // of a copy
+  };
+  void add(const snapshot& records, wanted_volume volume, const std::string& device, instance_draft& to);
+
+  std::vector<wanted_volume> all_;
+};
+
+} // namespace troupe

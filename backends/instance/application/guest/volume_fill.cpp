@@ -1,0 +1,70 @@
+#include "backends/instance/application/guest/volume_fill.hpp"
+
+#include "backends/instance/application/launch_paths.hpp"
+#include "backends/storage/tree.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/io.hpp"
+
+#include <filesystem>
+#include <sys/file.h>
+#include <sys/stat.h>
+
+namespace troupe::launch {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char *partial_copy = ".troupe-copying", *complete_copy = ".troupe-copied";
+
+// Once an application has run, it owns the volume, and may hold locks on it.
+bool needs_filling(const fs::path& volume) {
+  return fs::exists(volume / complete_copy) || std::ranges::all_of(fs::directory_iterator{volume}, [](auto& entry) {
+           return entry.path().filename() == partial_copy ||
+                  (entry.path().filename() == "lost+found" && fs::is_empty(entry));
+         });
+}
+
+outcome<void> copy_from_image(const fs::path& volume, int directory) {
+  TRY(remove_tree(directory, partial_copy));
+  fs::remove(volume / "lost+found"); // databases refuse a directory that is not empty
+  const auto source = image_path / volume.relative_path();
+  struct stat own {
+  }, wanted{};
+  if (fstat(directory, &own) != 0 || lstat(source.c_str(), &wanted) != 0 || !S_ISDIR(wanted.st_mode)) return {};
+  const bool has_owner = own.st_uid != 0 || own.st_gid != 0;
+  if (!has_owner &&
+      (fchown(directory, wanted.st_uid, wanted.st_gid) != 0 || fchmod(directory, wanted.st_mode & 07777) != 0))
+    return fail_errno(errno, "Cannot set the owner of the volume at " + volume.string());
+  if (fs::is_empty(source)) return {};
+  TRY(copy_tree(source, volume / partial_copy));
+  if (syncfs(directory) != 0) return fail_errno(errno, "Cannot write the volume at " + volume.string());
+  fs::rename(volume / partial_copy, volume / complete_copy);
+  return {};
+}
+
+outcome<void> move_copy_up(const fs::path& volume) {
+  for (const auto& entry : std::vector<fs::path>{fs::directory_iterator{volume / complete_copy}, {}}) {
+    if (fs::exists(fs::symlink_status(volume / entry.filename())))
+      return fail(fault::already_exists,
+                  "The volume has a file in the place of " + entry.string() + "; delete one of them");
+    fs::rename(entry, volume / entry.filename());
+  }
+  fs::remove(volume / complete_copy);
+  return {};
+}
+
+} // namespace
+
+outcome<void> fill_empty_volume(const std::string& path) try {
+  if (!fs::is_directory(path) || !needs_filling(path)) return {};
+  const auto volume = fs::canonical(path);
+  auto directory = TRY(open_path(volume, O_RDONLY | O_DIRECTORY));
+  if (flock(directory.get(), LOCK_EX) != 0 && errno != EBADF)
+    return fail_errno(errno, "Cannot lock the volume at " + path);
+  if (needs_filling(volume) && !fs::exists(volume / complete_copy)) TRY(copy_from_image(volume, directory.get()));
+  return fs::exists(volume / complete_copy) ? move_copy_up(volume) : outcome<void>{};
+} catch (const fs::filesystem_error& problem) {
+  return fail_errno(problem.code().value(), "Cannot fill the volume at " + path);
+}
+
+} // namespace troupe::launch

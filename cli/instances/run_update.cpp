@@ -1,0 +1,81 @@
+#include "cli/base/confirm.hpp"
+#include "cli/base/interrupt.hpp"
+#include "cli/instances/runs.hpp"
+#include "cli/list/text.hpp"
+#include "cli/remote/image_source.hpp"
+#include "cli/remote/registry.hpp"
+#include "cli/tasks/task.hpp"
+#include "messages/percent.hpp"
+#include "messages/try.hpp"
+#include "runtime/base/text.hpp"
+
+#include <iostream>
+
+namespace troupe {
+namespace {
+
+using nlohmann::json;
+
+// The server knows the tag, but not the registry's credentials.
+outcome<json> update_request(const invocation& call, const remote& on, const json& config) {
+  auto seconds = call.text("--timeout").empty() ? 0 : parse_number<uint32_t>(call.text("--timeout"));
+  if (!seconds) return call.misuse("--timeout takes a number of seconds");
+  json body{{"timeout", *seconds}};
+  if (!call.text("IMAGE").empty()) {
+    body["source"] = TRY(image_source(call, call.text("IMAGE"), on));
+  } else if (config.contains("image.oci.server")) {
+    body["source"] =
+        TRY(registry_source(config.value("image.oci.server", ""), config.value("image.oci.reference", "")));
+    body["source"]["certificate"] = config.value("image.oci.certificate", "");
+  }
+  return body;
+}
+
+void print_update(const json& plan, const json& config) {
+  json steps;
+  for (const auto& step : plan["steps"]) steps[step.value("kind", "")] = step.value("args", json::object());
+  auto line = [](const char* title, const std::string& text) {
+    if (!text.empty()) std::cout << title << printable(text) << '\n';
+  };
+  std::vector<std::string> own;
+  for (const char* key :
+       {"oci.entrypoint", "oci.command", "oci.cwd", "oci.user", "oci.uid", "oci.gid", "environment.PATH"})
+    if (config.contains(key)) own.emplace_back(key);
+  line("Image: ",
+       steps["switch"].value("from", "").substr(0, 12) + " -> " + steps["switch"].value("to", "").substr(0, 12));
+  line("Changed defaults: ", steps["switch"].value("changed_defaults", ""));
+  line("Your keys that override the image: ", joined(own, ", "));
+  line("The root disk is replaced. Its present files stay in the snapshot ", steps["snapshot"].value("name", ""));
+  line("Volumes that a rollback restores: ", steps["snapshot"].value("volumes", ""));
+  line("Disks that a rollback does not restore: ", steps["snapshot"].value("other_disks", ""));
+  std::cout << (steps.contains("check") ? "The application is restarted, and rolled back if it fails\n"
+                                        : "The instance stays stopped, so the new image is not checked\n");
+  line("Plan digest: ", plan.value("digest", ""));
+}
+
+} // namespace
+
+outcome<void> run_update(const invocation& call) {
+  auto there = TRY(find_remote(call, call.text("INSTANCE")));
+  const auto& on = there.on;
+  const auto path = "/1.0/instances/" + percent_encoded(there.name);
+  const auto config = TRY(on.at.get(on.url(path))).value("expanded_config", json::object());
+  const auto body = TRY(update_request(call, on, config));
+  auto plan = TRY(on.at.change("POST", on.url(path + "/update", "plan=true"), body));
+  if (!plan.value("possible", false))
+    return fail(fault::invalid, plan.value("/restrictions/0/message"_json_pointer, ""));
+  if (plan["consequences"].empty()) {
+    std::cout << there.name << " already has this image\n";
+    return {};
+  }
+  print_update(plan, config);
+  if (call.flag("--dry-run")) return {};
+  if (!call.flag("--plan")) TRY(confirm(call, "Update " + there.name + '?'));
+  interrupt stop;
+  auto digest = call.flag("--plan") ? call.text("--plan") : plan.value("digest", "");
+  return TRY(task::begin(on, stop, "Updating " + there.name, "POST", on.url(path + "/update"), body, digest))
+      .finish_across_restarts()
+      .map([](auto&&) {});
+}
+
+} // namespace troupe

@@ -1,0 +1,146 @@
+"""An application container runs as its image says, and keeps its data."""
+
+import subprocess
+import unittest
+import urllib.request
+
+from identities import free_port
+from oci_registry import SERVE, RegistryTest, layer, symlink
+from troupe_e2e import BIN, eventually
+
+
+class Applications(RegistryTest):
+    @classmethod
+    def furnish(cls):
+        cls.plain = cls.registry.push("plain")
+        files = layer({"run/data/": {"uid": 1000, "gid": 1001, "mode": 0o750}, "run/data/seed": {"content": "seed", "uid": 1000}, "var/run": symlink("/run")})
+        cls.with_volume = cls.registry.push("volume", files, Volumes={"/var/run/data/": {}})
+
+    def test_it_runs_as_the_image_says_unless_the_user_says_otherwise(self):
+        show = layer({"bin/show": '#!/bin/sh\necho "$$|$(id -u) $(id -G)|$PWD|$HOME|$A|${E-unset}|$#:$1" >/dev/stdout\n'})
+        name = self.launch("says", self.registry.push("says", show, Entrypoint=["show"], Cmd=["it's one", ""], User="app", WorkingDir="/work/here", Env=["A= a\n'b", "E="]))
+        self.await_exit(name)
+        self.assertEqual(self.output(name), "1|1000 1001 44|/work/here|/home/app| a\n'b||2:it's one\n")
+        self.assertEqual([key for key in self.instance(name)["config"] if not key.startswith(("image.", "volatile."))], [])
+        for keys, line in ((["oci.command=mine", "oci.user=7:extra", "oci.cwd=/tmp", "environment.A=own"], "1|7 44|/tmp|/|own||1:mine\n"),
+                           (["oci.command=", "oci.entrypoint=/bin/show"], "|0:\n")):
+            self.daemon.troupe("config", "set", name, *keys)
+            self.daemon.turn("start", name)
+            self.await_output(name, line)
+            self.await_exit(name)
+
+    def test_a_start_that_cannot_work_fails_with_the_reason(self):
+        for number, (key, why) in enumerate((("oci.entrypoint=missing", 'Cannot run "missing"'), ("oci.user=nobody", 'no entry "nobody"'),
+                                             ("oci.command=''", "names no program"), ("security.privileged=true", "cannot be privileged"))):
+            name = self.daemon.name(f"fails{number}")
+            self.daemon.troupe("create", self.plain, name, "-c", key)
+            self.assertIn(why, self.refusal("start", name))
+            self.assertEqual(self.daemon.status(name), "Stopped")
+
+    def test_its_exit_status_is_an_event_after_its_start(self):
+        for init in ("false", "true"):
+            name = self.launch(f"exit-{init}", self.plain, "-c", "oci.command=sh -c 'exit 3'", "-c", f"oci.init={init}")
+            self.assertEqual(self.await_exit(name)["status"], 3)
+            events = [(action, str(context.get("exit_status"))) for action, context in self.events(name) if action in ("instance-started", "instance-crashed")]
+            self.assertEqual(events, [("instance-started", "None"), ("instance-crashed", "3")])
+
+    def test_a_stop_sends_the_images_signal_and_then_kills(self):
+        name = self.launch("stop", self.registry.push("stop", script=f"trap 'echo got QUIT; exit' QUIT; echo ready; {SERVE}", StopSignal="SIGQUIT"))
+        self.await_output(name, "ready")
+        self.daemon.turn("restart", name)
+        self.await_output(name, "ready\ngot QUIT\nready")
+        self.daemon.troupe("config", "set", name, "oci.stop_signal=usr1", "oci.stop_timeout=1")
+        self.daemon.turn("stop", name)
+        self.assertEqual((self.output(name).count("QUIT"), self.events(name)[-1][0]), (1, "instance-stopped"))
+
+    def test_restarts_follow_the_policy_and_end_with_a_stop(self):
+        def launch(word, status, *more):
+            return self.launch(word, self.plain, "-c", f"oci.command=sh -c 'echo run; exit {status}'", "-c", "boot.autorestart=true", "-c", "boot.autorestart.condition=failure", *more)
+        clean, limited, endless = launch("clean", 0), launch("limited", 1, "-c", "boot.autorestart.retries=2"), launch("endless", 1)
+        self.await_output(endless, "run\n" * 4)
+        self.daemon.turn("stop", endless)
+        self.assertIn("already stopped", self.daemon.outcome("PUT", f"/1.0/instances/{endless}/state", {"action": "stop"})[1])
+        eventually(lambda: any(limited in each["entity_url"] for each in self.daemon.get("/1.0/warnings?recursion=1")), "the warning")
+        self.assertEqual([self.output(name).count("run") for name in (clean, limited)], [1, 3])
+
+    def test_the_images_health_check_runs_as_its_user(self):
+        check = {"Test": ["CMD-SHELL", 'test "$(id -u)$A$PWD" = 1000b/tmp -a ! -e sick'], "Interval": 10**9, "Retries": 1}
+        name = self.launch("health", self.registry.push("health", User="app", WorkingDir="/tmp", Env=["A=b"], Healthcheck=check))
+        self.await_health(name, "healthy")
+        self.sh(name, "touch sick")
+        self.await_health(name, "unhealthy")
+        self.daemon.troupe("config", "set", name, "oci.healthcheck=false")
+        eventually(lambda: not self.instance(name)["conditions"].get("health"), "the end of the probe")
+
+    def test_it_has_addresses_and_the_names_of_all_its_networks_from_the_start(self):
+        second = "u" + self.daemon.tag
+        self.daemon.lxc("network", "create", second, f"ipv4.address=172.{16 + int(self.daemon.subnet.split('.')[1]) % 16}.{self.daemon.subnet.split('.')[2]}.1/24", "ipv6.address=auto")
+        server = self.launch("server", self.plain, "-n", second, "-c", "oci.dns.aliases=my_db", "-c", "oci.user=app", "-c", "oci.command=sh -c 'httpd -h /etc; echo up; sleep 1000'")
+        self.await_output(server, "up")
+        client = self.daemon.name("client")
+        self.daemon.troupe("create", self.plain, client, "-c", f"oci.command=sh -c 'ip route; wget -qO- my_db/hostname; wget -qO- {server}/group; echo end; {SERVE}'")
+        self.daemon.lxc("network", "attach", second, client, "eth1", "eth1")
+        self.daemon.turn("start", client)
+        self.assertRegex(self.await_output(client, "end\n"), rf"(?s)^default via {self.daemon.subnet}.1 .*\n{server}\nroot:x:0:")
+        self.daemon.lxc("config", "device", "override", client, "eth0", f"ipv4.address={self.daemon.subnet}.250")
+        self.daemon.lxc("config", "device", "set", client, "eth1", "hwaddr=00:16:3e:00:00:01")
+        eventually(lambda: f"{self.daemon.subnet}.250/" in self.sh(client, "ip address"), "the address of the renewal")
+        eventually(lambda: self.sh(client, "ip route").count("default via") == 2, "the route of the replaced NIC")
+        self.daemon.delete(server)
+        eventually(lambda: "NXDOMAIN" in self.daemon.exec(client, "nslookup", "my_db.lxd", check=False).stdout, "the end of the alias")
+
+    def test_a_published_port_is_not_reached_from_the_loopback_address(self):
+        peer = layer({"www/cgi-bin/peer": '#!/bin/sh\nprintf "\\r\\n$REMOTE_ADDR"\n'})
+        name, port = self.launch("port", self.registry.push("port", peer, script=f"httpd -h /www -p 0.0.0.0:80; echo up; {SERVE}")), free_port()
+        self.daemon.lxc("config", "device", "add", name, "web", "proxy", f"listen=tcp:127.0.0.1:{port}", "connect=tcp:0.0.0.0:80")
+        self.await_output(name, "up")
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/cgi-bin/peer") as reply:
+            self.assertEqual(reply.read().decode().strip(), self.daemon.address(name))
+
+    def test_its_output_is_followed_across_rotations_and_stays_bounded(self):
+        name = self.launch("logs", self.plain)
+        follower = self.enterContext(subprocess.Popen([BIN / "troupe", "logs", "-f", name], env=self.daemon.env, stdout=subprocess.PIPE))
+        self.addCleanup(follower.kill)
+        for number in range(3):
+            line = f"{number} {'x' * 997}\n".encode()
+            self.sh(name, f"yes {line.decode().strip()} | head -n 6000 >/dev/console")
+            self.assertTrue(follower.stdout.read(6000 * len(line)) == 6000 * line)
+        self.assertLessEqual(sum(each.stat().st_size for each in (self.daemon.dir / "logs" / name).glob("console.log*")), 16 << 20)
+
+    def test_a_volume_begins_with_the_images_files_and_outlives_the_container(self):
+        name = self.launch("data", self.with_volume)
+        self.assertEqual(self.sh(name, "cd /var/run/data; stat -c '%u:%g %a' .; ls -A; mv seed mine"), "1000:1001 750\nseed")
+        self.daemon.troupe("rebuild", "-f", self.with_volume, name)
+        self.assertEqual(self.sh(name, "ls -A /run/data"), "mine")
+        volume = self.instance(name)["devices"]["volume-var-run-data"]["source"]
+        self.daemon.delete(name)
+        self.assertEqual(self.sh(self.launch("data", self.with_volume), "ls -A /run/data"), "seed", "a namesake does not get the data")
+        self.assertEqual((self.daemon.dir / f"storage-pools/default/custom/default_{volume}/mine").read_text(), "seed")
+
+    def test_an_interrupted_filling_of_a_volume_is_completed(self):
+        name = self.launch("filled", self.with_volume)
+        for left, wanted in (("rm seed; mkdir -p .troupe-copying/half", "seed"), ("mkdir -p .troupe-copied/rest", "rest\nseed")):
+            self.sh(name, f"cd /run/data; {left}")
+            self.daemon.turn("restart", name, force=True)
+            self.assertEqual(self.sh(name, "ls -A /run/data"), wanted)
+
+    def test_a_copy_has_its_own_volume_and_exports_and_published_images_run(self):
+        name, copy, archive = self.launch("original", self.with_volume), self.daemon.name("copy"), self.daemon.home / "export.tar.gz"
+        self.sh(name, "echo original >/run/data/seed")
+        self.daemon.lxc("copy", name, copy)
+        self.daemon.lxc("export", copy, archive)
+        self.daemon.lxc("publish", copy, "--alias", "published", "description=mine")
+        self.daemon.delete(copy)
+        self.daemon.lxc("import", archive)
+        self.daemon.turn("start", copy)
+        self.assertEqual(self.sh(copy, "cat /run/data/seed; echo copy >/run/data/seed"), "original")
+        self.assertEqual(self.sh(name, "cat /run/data/seed"), "original")
+        self.assertEqual(self.sh(self.launch("published", "published"), "cat /run/data/seed"), "seed")
+
+
+class OnDir(Applications):
+    driver = "dir"
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
