@@ -41,6 +41,17 @@ class TwoReleases(ClusterTest):
             via.must("PATCH", f"/1.0/instances/{name}", {"config": {"user.step": step}})
             self.assertEqual(via.exec(name, "hostname").stdout.strip(), name)
 
+    def application_requests(self, name):
+        """Each needs format 22."""
+        first, volumes = self.cluster[0], "/1.0/storage-pools/default/volumes/custom"
+        first.must("POST", f"{volumes}?target={first.locations()[name]}", {"name": "data"})
+        first.must("POST", "/1.0/profiles", {"name": "unused"})
+        disk = {"type": "disk", "pool": "default", "source": "data", "path": "/mnt"}
+        changes = [{"devices": {"d": {**disk, **more}}} for more in ({"source": "data/a"}, {"initial.copy": "true"})] + [{"config": {"oci.cwd": "/"}}]
+        return [*((url, change) for url in (f"/1.0/instances/{name}", "/1.0/profiles/unused") for change in changes),
+                (f"{volumes}/data", {"config": {"initial.uid": "1"}}), ("/1.0/storage-pools/default", {"config": {"volume.initial.uid": "1"}}),
+                (first.get("/1.0/images")[0], {"properties": {"oci.digest": "sha256:" + "0" * 64}})]
+
     def test_all_works_during_an_upgrade_and_new_features_wait_for_the_last_member(self):
         first, *others = self.cluster
         name = first.name("c")
@@ -58,6 +69,9 @@ class TwoReleases(ClusterTest):
         if not OLDER or "troupe_ids" not in others[1].get("/1.0")["api_extensions"]:
             self.assertIn("newer release", first.outcome("DELETE", f"/1.0/instances/{name}?trash=true")[1])
             self.assertIn("upgrade", first.outcome("GET", "/1.0/ids")[1])
+        applications = [] if OLDER else self.application_requests(name)
+        for url, body in applications:
+            self.assertIn("upgrade m3 first", first.outcome("PATCH", url, body)[1], (url, body))
         start_as(others[1], older=False)
         eventually(lambda: new_key() == "", "the feature")
         eventually(lambda: all(one.outcome("GET", "/1.0/ids")[0] == 200 for one in self.cluster), "the IDs")
@@ -66,6 +80,8 @@ class TwoReleases(ClusterTest):
         self.works(name, "all")
         for member in self.cluster:
             self.assertEqual({one["url"]: one["id"] for one in member.get("/1.0/ids")}, ids)
+        for url, body in applications:
+            first.must("PATCH", url, body)
         self.assertRaisesRegex(AssertionError, "upgrade it first", self.cluster.join, start_as(self.cluster.add_host(), older=True))
 
 
