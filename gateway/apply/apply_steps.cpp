@@ -8,8 +8,10 @@
 #include "actors/records/versioned_ids.hpp"
 #include "gateway/apply/applied_record.hpp"
 #include "gateway/apply/change_effects.hpp"
+#include "gateway/apply/dependencies.hpp"
 #include "gateway/apply/resource_actions.hpp"
 #include "gateway/apply/resource_trail.hpp"
+#include "gateway/apply/source_credentials.hpp"
 #include "gateway/cluster/member_headers.hpp"
 #include "gateway/trust/trust.hpp"
 #include "messages/config_key.hpp"
@@ -69,6 +71,9 @@ public:
     if (listed != nullptr) {
       planned.of.id = *listed->id;
       secrets_ = listed->secrets;
+      server_with_credentials_ = listed->server_with_credentials;
+      if (has_word("start unfreeze", planned.action))
+        if (auto ready = await_dependencies(session_, *listed); !ready) return failure_of(planned.of, ready.error());
     }
     auto done = perform(planned);
     for (int attempt = 1; !done && is_retried_ && attempt < update_attempts; ++attempt)
@@ -128,6 +133,9 @@ public:
   }
 
 private:
+  local_request as_sent(const local_request& request) const {
+    return with_credentials(request, server_with_credentials_);
+  }
   outcome<void> commit_write(write one) const { return commit_and_wait(session_.with, {{}, {std::move(one)}}); }
   outcome<void> store_journal() const {
     return commit_write({table::meta, key_, dump_json(nlohmann::json(*journal_))});
@@ -146,7 +154,7 @@ private:
   outcome<void> declare_secrets(const resource_ref& of, const local_request& request) const {
     auto marks = marks_of_secrets(session_.with.db.read(), of, secrets_);
     if (marks.empty()) return {};
-    TRY(session_.dry_run(request));
+    TRY(session_.dry_run(as_sent(request)));
     return commit_and_wait(session_.with, {{}, marks});
   }
 
@@ -197,7 +205,7 @@ private:
     change.of.target.clear();
     if (change.of.type != "instance" || !is_clustered(session_.with.db.read())) return out;
     // A request with an idempotency key would be placed by that key, instead of by the members' loads.
-    auto member = TRY(session_.dry_run(out));
+    auto member = TRY(session_.dry_run(as_sent(out)));
     out.member = TRY(member_named(session_.with.db.read(), member)).id;
     return out;
   }
@@ -221,10 +229,10 @@ private:
   // A repeat with the same idempotency key tells the outcome of the first request. If that never arrived, the repeat
   // makes the change, so either way the outcome is known afterwards.
   outcome<void> send_request() {
-    auto done = session_.call(journal_->request);
+    auto done = session_.call(as_sent(journal_->request));
     if (!done && may_have_lost_reply(done.error()) && !journal_->request.idempotency_key.empty()) {
       pause_for(actor_restart_pause);
-      done = session_.call(journal_->request);
+      done = session_.call(as_sent(journal_->request));
     }
     if (!done && has_unknown_outcome(done.error())) return tl::unexpected{done.error()};
     journal_->result = done ? "done" : "failed";
@@ -336,8 +344,23 @@ private:
     auto created = std::ranges::find(committed, field_path{"created_at"}, &field_change::path);
     if (created != committed.end() && !created->is_redacted) change.created_at = created->after;
     auto done = delete_resource(session, change, true);
+    if (done && of.type == "instance") return take_back_image_volumes(session, event);
     if (done || has_unknown_outcome(done.error()) || may_have_lost_reply(done.error())) return done;
     return leave_in_place(of, "It was not deleted: " + done.error().message); // something that has stayed uses it
+  }
+
+  // The creation of an application container also creates a volume for each VOLUME of its image.
+  outcome<void> take_back_image_volumes(const api_session& session, schema::Event::Reader creation) const {
+    for (const auto& [event, of] :
+         volumes_created_by(session.with.db, journal_->since, view(creation.getOperation()))) {
+      planned_change change{"create", of};
+      change.digest = digest_of_deletion(session.with.db.read(), change);
+      if (auto why = reason_to_keep(change, event); !why.empty())
+        TRY(leave_in_place(of, why));
+      else if (auto done = delete_resource(session, change); !done)
+        TRY(leave_in_place(of, "It was not deleted: " + done.error().message));
+    }
+    return {};
   }
 
   // A value that was set after the step's own event (0: unknown) is not the step's any more.
@@ -378,6 +401,7 @@ private:
   const std::string key_;
   std::optional<step_journal> journal_;
   secret_names secrets_;
+  std::string server_with_credentials_;
   bool is_recovered_ = false; // the undo follows a restart, or an attempt that has failed
   bool is_retried_ = false;   // the ETag has changed between the read and the update
 };

@@ -52,7 +52,9 @@ struct declared_resource {
   std::shared_ptr<field_values> observed = std::make_shared<field_values>();
   std::shared_ptr<std::string> id = std::make_shared<std::string>(); // likewise
   secret_names secrets = {};
-  nlohmann::json source = {}; // of an instance, unless it was created from another one
+  nlohmann::json source = {};               // of an instance, unless it was created from another one
+  std::string server_with_credentials = {}; // of `source`; never stored or shown
+  config_map depends_on = {};               // instances of its project, and their conditions
 
   resource_ref identified() const { return {of.type, of.project, of.path, of.target, *id}; }
 };

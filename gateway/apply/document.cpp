@@ -2,6 +2,8 @@
 
 #include "actors/records/names.hpp"
 #include "actors/resources/hooks.hpp"
+#include "gateway/apply/dependencies.hpp"
+#include "gateway/apply/source_credentials.hpp"
 #include "messages/json.hpp"
 #include "messages/json_plan.hpp"
 #include "messages/json_read.hpp"
@@ -83,9 +85,13 @@ outcome<std::string> take_name(nlohmann::json& entry, const std::string& field, 
 
 outcome<void> read_instance_fields(nlohmann::json& entry, document_entry& into, const std::string& where) {
   auto state = lower(TRY(take_text(entry, "state", where)));
-  if (!state.empty() && !has_word("running stopped", state))
-    return document_error(where, "\"state\" must be running or stopped");
+  if (!state.empty() && !has_word("running started stopped", state))
+    return document_error(where, "\"state\" must be running, started or stopped");
   if (!state.empty()) into.values[{"state"}] = state;
+  auto dependencies = take_dependencies(entry);
+  if (!dependencies) return document_error(where, dependencies.error().message);
+  into.depends_on = std::move(*dependencies);
+  into.server_with_credentials = take_credentials(entry);
   auto image = TRY(take_text(entry, "image", where));
   if (image.empty()) return {};
   if (entry.contains("source")) return document_error(where, R"("image" excludes "source")");
@@ -103,10 +109,11 @@ outcome<secret_names> take_secrets(nlohmann::json& entry, const std::string& whe
     if (value.size() != 1 || !value["secret"].is_string())
       return document_error(where, key + R"( must be text, or {"secret": TEXT})");
     value = nlohmann::json(value["secret"]);
-    if (matches_key("user.* environment.* cloud-init.*", key))
+    if (matches_key("user.* environment.* cloud-init.* oci.entrypoint oci.command health.command health.exec", key))
       out.insert(key);
     else if (!is_secret_value({"config", key}, value))
-      return document_error(where, key + " cannot be a secret; user.*, environment.*, cloud-init.* and passwords can");
+      return document_error(
+          where, key + " cannot be a secret; user.*, environment.*, cloud-init.*, commands and passwords can");
   }
   return out;
 }

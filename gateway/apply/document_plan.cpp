@@ -5,8 +5,10 @@
 #include "actors/records/project_shares.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "gateway/apply/applied_record.hpp"
+#include "gateway/apply/dependencies.hpp"
 #include "gateway/apply/document_records.hpp"
 #include "gateway/apply/fixed_fields.hpp"
+#include "gateway/apply/source_credentials.hpp"
 #include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
@@ -24,6 +26,18 @@ bool declares_device(const field_values& declared, const std::string& device) {
 // A rebuild or a start changes these, and no document should have to repeat them.
 bool is_set_by_server(const field_path& path) {
   return path[0] == "config" && (path.back().starts_with("volatile.") || path.back().starts_with("image."));
+}
+
+/// Whether the creation or an update of an application container has added the device, for a VOLUME of its image.
+bool is_image_disk(const field_values& live, const std::string& device) {
+  return value_at(live, {"config", "image.type"}) == "oci" && device.starts_with("volume-") &&
+         live.contains({"devices", device, "initial.copy"});
+}
+
+bool declares_mount_point(const field_values& declared, const nlohmann::json& path) {
+  return std::ranges::any_of(declared, [&](const auto& field) {
+    return field.first[0] == "devices" && field.first.back() == "path" && field.second == path;
+  });
 }
 
 /// An export has this in place of a secret.
@@ -66,6 +80,8 @@ nlohmann::json wanted_value(const field_path& path, const field_values& declared
   if (path[0] == "devices" && declares_device(declared, path[1]) &&
       (last == nullptr || !declares_device(last->declared, path[1])))
     return {};
+  if (path[0] == "devices" && !declares_device(declared, path[1]) && is_image_disk(live, path[1]))
+    return declares_mount_point(declared, value_at(live, {"devices", path[1], "path"})) ? nlohmann::json{} : now;
   return last == nullptr || is_set_by_server(path) ? now : value_at(last->observed, path);
 }
 
@@ -124,6 +140,7 @@ public:
       applied_.erase(entry.of.key());
     }
     add_late_rules();
+    TRY(order_starts(out_, starts_));
     out_.changes.insert(out_.changes.begin(), stops_.begin(), stops_.end());
     out_.changes.insert(out_.changes.end(), starts_.begin(), starts_.end());
     if (!document_.name.empty()) TRY(plan_unlisted(prunes));
@@ -166,6 +183,7 @@ private:
     TRY(check_fixed_fields(entry, live->metadata));
     *entry.id = entry.of.id = live->id;
     for (auto found = TRY(fixed_differences(session_, entry, live->metadata)); auto& one : found) {
+      if (one.field == "image" && is_from_registry(entry)) out_.notes.push_back(update_advice(entry));
       if (one.field == "image") entry.source = nullptr;
       out_.differences.push_back(std::move(one));
     }
@@ -225,7 +243,7 @@ private:
   outcome<void> plan_power(const document_entry& entry, const nlohmann::json& live, const applied_record* last) {
     auto now = power_state_of(live);
     const auto& wanted = entry.values.at({"state"});
-    if (wanted == now) return {};
+    if (has_declared_state(live, wanted)) return {};
     if (wanted != "stopped" && stays_suspended(entry.of.project)) {
       out_.notes.push_back(entry.of.title() + " is not started, because its project is suspended");
       return {};
@@ -252,7 +270,9 @@ private:
     change.body = request.method.empty() ? entry.body : request.body;
     change.had_dry_run = validates_ && !request.method.empty() && !depends_on_earlier_change(change);
     if (change.had_dry_run)
-      TRY(session_.dry_run(request).map_error([&](const error& why) { return with_drift_named(why, change.changes); }));
+      TRY(session_.dry_run(with_credentials(request, entry.server_with_credentials)).map_error([&](const error& why) {
+        return with_drift_named(why, change.changes);
+      }));
     if (change.action == "update") changing_.insert(entry.of.key());
     out_.changes.push_back(std::move(change));
     return {};
@@ -309,7 +329,7 @@ private:
 field_changes changes_to_reapply(const applied_record& last, const nlohmann::json& live) {
   const auto& fields = std::ranges::find(document_lists(), last.of.type, &document_list::type)->fields;
   auto out = changes_of_entry({last.of, fields, last.declared}, &last, fields_of(live, fields));
-  if (const auto& state = value_at(last.declared, {"state"}); !state.is_null() && state != power_state_of(live))
+  if (const auto& state = value_at(last.declared, {"state"}); !state.is_null() && !has_declared_state(live, state))
     out.push_back({{"state"}, power_state_of(live), state});
   return out;
 }

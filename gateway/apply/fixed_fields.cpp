@@ -2,6 +2,7 @@
 
 #include "actors/records/architecture.hpp"
 #include "actors/records/members.hpp"
+#include "gateway/apply/source_credentials.hpp"
 #include "messages/architecture_table.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
@@ -29,7 +30,7 @@ outcome<bool> is_from_source(const api_session& session, const document_entry& e
   auto last = find_applied_record(session.with.db.read(), entry.of);
   bool is_recorded = last && last->base_image == base_image;
   if (is_recorded && text_field(last->source, "alias") == alias &&
-      text_field(last->source, "server") == text_field(source, "server"))
+      without_credentials(text_field(last->source, "server")) == text_field(source, "server"))
     return true;
   bool is_local = text_field(source, "server").empty();
   auto found = TRY(
@@ -39,7 +40,27 @@ outcome<bool> is_from_source(const api_session& session, const document_entry& e
                   : text_field(found->metadata["update_source"], "alias") == alias;
 }
 
+/// As a user types it. The short and the long form of an image's name give the same text.
+std::string registry_image_name(std::string server, std::string reference) {
+  if (auto scheme = server.find("://"); scheme != std::string::npos) server.erase(0, scheme + 3);
+  if (server.ends_with('/')) server.pop_back();
+  if (reference.find(':') == std::string::npos) reference += ":latest";
+  if (server != "docker.io") return "docker:" + server + '/' + reference;
+  return "docker:" + reference.substr(reference.starts_with("library/") ? reference.find('/') + 1 : 0);
+}
+
+std::string declared_image_name(const document_entry& entry) {
+  return registry_image_name(text_field(entry.source, "server"), text_field(entry.source, "alias"));
+}
+
 } // namespace
+
+bool is_from_registry(const document_entry& entry) { return text_field(entry.source, "protocol") == "oci"; }
+
+std::string update_advice(const document_entry& entry) {
+  return entry.of.title() + " keeps its image. To change it: troupe update " + entry.of.name() + ' ' +
+         declared_image_name(entry) + (entry.of.project == "default" ? "" : " --project " + entry.of.project);
+}
 
 outcome<void> check_fixed_fields(const document_entry& entry, const nlohmann::json& live) {
   for (const char* field : {"type", "content_type", "architecture"}) {
@@ -58,6 +79,12 @@ outcome<std::vector<fixed_difference>> fixed_differences(const api_session& sess
   if (!location.empty() && !is_on_target(session.with.db.read(), entry.target, location))
     out.push_back({entry.of, "target", entry.target, location});
   if (entry.source.is_null()) return out;
+  if (auto reference = text_field(live["config"], "image.oci.reference");
+      is_from_registry(entry) && !reference.empty()) {
+    auto actual = registry_image_name(text_field(live["config"], "image.oci.server"), reference);
+    if (actual != declared_image_name(entry)) out.push_back({entry.of, "image", declared_image_name(entry), actual});
+    return out;
+  }
   auto base_image = text_field(live["config"], "volatile.base_image");
   auto declared = text_field(entry.source, "alias") + text_field(entry.source, "fingerprint");
   if (!TRY(is_from_source(session, entry, base_image)))

@@ -13,4 +13,8 @@ outcome<void> check_fixed_fields(const document_entry& entry, const nlohmann::js
 outcome<std::vector<fixed_difference>> fixed_differences(const api_session& session, const document_entry& entry,
                                                          const nlohmann::json& live);
 
+bool is_from_registry(const document_entry& entry);
+/// For an instance that has another image than the one that its entry names in a registry.
+std::string update_advice(const document_entry& entry);
+
 } // namespace troupe

@@ -9,7 +9,8 @@ namespace {
 
 bool may_need_restart(const field_change& one) {
   const auto* row = one.path[0] == "config" ? find_instance_key(one.path.back()) : nullptr;
-  return one.path[0] == "profiles" || (row != nullptr && row->when == applies::at_restart);
+  return one.path[0] == "profiles" ||
+         (row != nullptr && (row->when == applies::at_restart || one.path.back().starts_with("environment.")));
 }
 
 class restart_finder {

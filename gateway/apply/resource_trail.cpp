@@ -215,6 +215,18 @@ std::optional<message<schema::Event>> event_of_request(const store& db, uint64_t
   return out;
 }
 
+std::map<uint64_t, resource_ref> volumes_created_by(const store& db, uint64_t since, std::string_view operation) {
+  std::map<uint64_t, resource_ref> out;
+  scan_lifecycle(db, since, [&](const snapshot&, const message<schema::Event>& event) {
+    event.read([&](schema::Event::Reader e) {
+      if (view(e.getOperation()) == operation && view(e.getAction()) == "storage-volume-created")
+        out.emplace(e.getSeq(), subject_of_event(e));
+    });
+    return true;
+  });
+  return out;
+}
+
 outcome<std::vector<message<schema::Event>>> events_of_operation(const store& db, schema::Event::Reader last) {
   auto id = text(last.getOperation());
   auto own = keys_of(db.read(), table::history, history_prefix("operation", view(last.getProject()), id));

@@ -39,6 +39,9 @@ bool is_in_same_project(const snapshot& records, const resource_ref& of, schema:
 std::optional<message<schema::Event>> event_of_request(const store& db, uint64_t since, std::string_view operation,
                                                        std::string_view key, const planned_change& change);
 
+/// The custom volumes that this operation itself has created after the event `since`, by their events' numbers.
+std::map<uint64_t, resource_ref> volumes_created_by(const store& db, uint64_t since, std::string_view operation);
+
 /// The lifecycle events of the child operations of the operation that has caused `last`, oldest first.
 outcome<std::vector<message<schema::Event>>> events_of_operation(const store& db, schema::Event::Reader last);
 
