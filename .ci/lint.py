@@ -33,7 +33,7 @@ BASE = "runtime/base/"  # everybody above messages/ may include it
 FLOORS = {
     "actors": "records messaging config operations resources access events projects networks ovn storage devices images instances archives takeover cluster store daemon trash jobs cloud usage",
     "gateway": "http trust cluster views streams guest_api migration oidc apply acme rest bus",
-    "cli": "text yaml base http list remote tasks image resources networks server instances files web tree operations events apply trash warnings jobs bus auth audit doctor cluster cloud init takeover migrate ui usage",
+    "cli": "text yaml base http list remote tasks image resources networks server instances files web tree operations events compose apply trash warnings jobs bus auth audit doctor cluster cloud init takeover migrate ui usage",
 }
 
 # The same of the web page.

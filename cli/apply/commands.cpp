@@ -9,17 +9,33 @@ namespace {
 
 using enum argument::kind;
 
-constexpr argument document_file{"-f,--file", texts, "YAML or JSON file, or a directory of them; - for stdin"};
+constexpr argument document_file{"-f,--file", texts,
+                                 "YAML or JSON file, a directory of them, or a Compose file; - for stdin"};
 constexpr argument prune_flag{"--prune", flag, "delete what this document has managed and no longer lists"};
 constexpr argument yes_flag{"-y,--yes", flag, "do not ask before instances or volumes are deleted"};
 constexpr argument force_revert{"--force", flag,
                                 "overwrite values that have changed since the event; accept an incomplete revert"};
 constexpr argument document_name{"DOCUMENT", required_positional, "name of the document"};
 constexpr argument plan_format{"--format", text, "text or json", "text", "text json"};
+constexpr argument stack_name{"--name", text, "Compose: name of the stack (default: from the file, or its directory)"};
+constexpr argument stack_env_file{"--env-file", texts,
+                                  "Compose: file of variables (default: .env beside the first file)"};
+constexpr argument stack_profile{"--profile", texts, "Compose: also run the services of this Compose profile"};
+constexpr argument ignore_unsupported{"--ignore-unsupported", flag, "Compose: continue without the unsupported keys"};
 
-constexpr argument apply_arguments[] = {arg::remote, document_file, prune_flag, yes_flag, plan_option};
-constexpr argument diff_arguments[] = {
-    arg::remote, document_file, prune_flag, plan_format, {"--exit-code", flag, "exit with 3 if there are differences"}};
+constexpr argument convert_arguments[] = {arg::remote,    document_file, stack_name,
+                                          stack_env_file, stack_profile, ignore_unsupported};
+constexpr argument apply_arguments[] = {arg::remote, document_file,  prune_flag,    yes_flag,          plan_option,
+                                        stack_name,  stack_env_file, stack_profile, ignore_unsupported};
+constexpr argument diff_arguments[] = {arg::remote,
+                                       document_file,
+                                       prune_flag,
+                                       plan_format,
+                                       {"--exit-code", flag, "exit with 3 if there are differences"},
+                                       stack_name,
+                                       stack_env_file,
+                                       stack_profile,
+                                       ignore_unsupported};
 constexpr argument document_export_arguments[] = {
     arg::remote,
     {"--all-projects", flag, "the resources of all projects"},
@@ -48,7 +64,8 @@ constexpr argument erase_history_arguments[] = {arg::remote};
 
 constexpr command apply_table[] = {
     {"apply", "Create and change resources to match a YAML document: all of them, or none", apply_arguments, run_apply,
-     "    troupe apply diff -f shop.yaml\n    troupe apply -f shop.yaml --prune\n"},
+     "    troupe apply diff -f shop.yaml\n    troupe apply -f shop.yaml --prune\n    troupe apply -f compose.yaml\n"},
+    {"apply convert", "Print Compose files as a document for `apply`", convert_arguments, run_apply_convert},
     {"apply diff", "Show what `apply` would change, and what has drifted", diff_arguments, run_apply_diff},
     {"apply export", "Print the existing resources as a document for `apply`", document_export_arguments,
      run_apply_export},

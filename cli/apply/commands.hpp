@@ -8,6 +8,7 @@ std::span<const command> apply_commands() noexcept;
 
 outcome<void> run_apply(const invocation& call);
 outcome<void> run_apply_diff(const invocation& call);
+outcome<void> run_apply_convert(const invocation& call);
 outcome<void> run_apply_export(const invocation& call);
 outcome<void> run_revert(const invocation& call);
 outcome<void> run_document_list(const invocation& call);

@@ -17,10 +17,9 @@ using nlohmann::json;
 
 namespace {
 
-outcome<json> read_apply_document(const std::string& file) {
+outcome<json> read_apply_document(const std::string& text) {
   constexpr typed_yaml yaml{"Line "};
-  auto text = file == "-" ? read_all(STDIN_FILENO, "the standard input") : read_whole_file(file);
-  auto root = TRY(yaml.document(TRY(std::move(text))));
+  auto root = TRY(yaml.document(text));
   if (root.IsNull()) return fail(fault::invalid, "The document is empty");
   auto out = json::object();
   TRY(yaml.members(root, "The document", [&](const std::string& key, const YAML::Node& value) {
@@ -70,11 +69,11 @@ outcome<void> resolve_secrets(json& entry, const std::filesystem::path& director
   return {};
 }
 
-outcome<void> merge_document_file(json& into, const std::string& file) {
-  auto part = TRY(read_apply_document(file));
+outcome<void> merge_document_file(json& into, const input_file& file) {
+  auto part = TRY(read_apply_document(file.text));
   for (const auto& [key, value] : part.items()) {
     if (value.is_array())
-      for (auto& entry : value) TRY(resolve_secrets(entry, std::filesystem::path{file}.parent_path()));
+      for (auto& entry : value) TRY(resolve_secrets(entry, std::filesystem::path{file.path}.parent_path()));
     auto& known = into[key];
     auto is_blank = [](const json& one) { return one.is_null() || one == json(""); };
     if (is_blank(known))
@@ -110,8 +109,8 @@ outcome<std::set<std::string>> document_files_in(const std::string& path) {
 
 } // namespace
 
-outcome<json> read_document_files(const std::vector<std::string>& paths) {
-  auto out = json::object();
+outcome<std::vector<input_file>> read_input_files(const std::vector<std::string>& paths) {
+  std::vector<input_file> out;
   std::set<std::filesystem::path> seen;
   for (const auto& path : paths) {
     auto files = TRY(document_files_in(path));
@@ -119,11 +118,19 @@ outcome<json> read_document_files(const std::vector<std::string>& paths) {
       std::error_code missing;
       auto real = std::filesystem::canonical(file, missing);
       if (!seen.insert(missing ? std::filesystem::path{file} : real).second) continue;
-      if (auto merged = merge_document_file(out, file); !merged)
-        return fail(merged.error().code,
-                    (paths.size() == 1 && file == path ? "" : file + ": ") + merged.error().message);
+      auto text = TRY(file == "-" ? read_all(STDIN_FILENO, "the standard input") : read_whole_file(file));
+      out.push_back({file, std::move(text)});
     }
   }
+  return out;
+}
+
+outcome<json> joined_document(const std::vector<input_file>& files, const std::vector<std::string>& paths) {
+  auto out = json::object();
+  for (const auto& file : files)
+    if (auto merged = merge_document_file(out, file); !merged)
+      return fail(merged.error().code,
+                  (paths.size() == 1 && file.path == paths[0] ? "" : file.path + ": ") + merged.error().message);
   return out;
 }
 

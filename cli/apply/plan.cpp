@@ -97,6 +97,7 @@ outcome<json> show_plan(const invocation& call, const change_request& request) {
   auto plan = TRY(request.on.at.change("POST", request.on.url(request.path, "plan=true"), request.body));
   if (!plan.value("possible", false))
     return fail(fault::invalid, plan.value("/restrictions/0/message"_json_pointer, ""));
+  if (request.check) TRY(request.check(plan));
   if (call.text("--format") == "json")
     std::cout << to_json_text(plan) << '\n';
   else if (!call.flag("--quiet"))
@@ -113,6 +114,7 @@ outcome<void> plan_and_run(const invocation& call, const change_request& request
     if (call.flag("--quiet") && !call.flag("--yes")) print_plan(plan, request.on.project); // the question is about it
     TRY(confirm(call, any_loss(plan, false) ? "Delete this data for good?" : "Move this data to the trash?"));
   }
+  if (request.prepare) TRY(request.prepare());
   std::cout.flush();
   auto body = request.body;
   if (body.value("prune", false)) body["deletions_digest"] = text_of(plan, "deletions_digest");

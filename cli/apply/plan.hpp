@@ -2,6 +2,7 @@
 
 #include "cli/remote/remote.hpp"
 
+#include <functional>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -13,6 +14,8 @@ struct change_request {
   remote on;
   std::string path;
   nlohmann::json body;
+  std::function<outcome<void>(const nlohmann::json& plan)> check = {}; // may refuse the plan
+  std::function<outcome<void>()> prepare = {};                         // runs when the plan is confirmed
 };
 
 /// Prints the plan as --format says, and returns it. An impossible plan is an error.

@@ -1,4 +1,5 @@
 #include "cli/apply/commands.hpp"
+#include "cli/apply/compose_request.hpp"
 #include "cli/apply/document_files.hpp"
 #include "cli/apply/plan.hpp"
 #include "cli/base/fields.hpp"
@@ -29,12 +30,23 @@ outcome<void> resolve_remote_images(const invocation& call, const remote& to, js
   return {};
 }
 
-outcome<change_request> apply_request_of(const invocation& call) {
-  if (call.all("--file").empty()) return call.misuse("--file is missing: YAML or JSON file; - for stdin");
-  auto document = TRY(read_document_files(call.all("--file")));
+outcome<change_request> request_of_files(const invocation& call) {
+  const auto& paths = call.all("--file");
+  if (paths.empty()) return call.misuse("--file is missing: YAML or JSON file; - for stdin");
+  auto files = TRY(read_input_files(paths));
+  if (std::ranges::any_of(files, compose::is_compose_file)) return compose_request(call, files);
+  auto document = TRY(joined_document(files, paths));
+  if (call.flag("--name") || !call.all("--env-file").empty() || !call.all("--profile").empty())
+    return call.misuse("--name, --env-file and --profile are only for Compose files");
   auto on = TRY(chosen_server(call));
-  TRY(resolve_remote_images(call, on, document));
-  return change_request{std::move(on), "/1.0/apply", {{"document", document}, {"prune", call.flag("--prune")}}};
+  return change_request{std::move(on), "/1.0/apply", {{"document", document}}};
+}
+
+outcome<change_request> apply_request_of(const invocation& call) {
+  auto request = TRY(request_of_files(call));
+  TRY(resolve_remote_images(call, request.on, request.body["document"]));
+  request.body["prune"] = call.flag("--prune");
+  return request;
 }
 
 /// `troupe history` ignores the default remote and LXD_DIR, and every server has its own event numbers. Refuses if the
@@ -63,6 +75,12 @@ outcome<void> run_apply_diff(const invocation& call) {
   auto plan = TRY(show_plan(call, TRY(apply_request_of(call))));
   if (call.flag("--exit-code") && !(plan["resources"].empty() && plan["differences"].empty()))
     call.exit_code = exit_differences;
+  return {};
+}
+
+outcome<void> run_apply_convert(const invocation& call) {
+  auto request = TRY(request_of_files(call));
+  std::cout << to_yaml(request.body["document"]);
   return {};
 }
 

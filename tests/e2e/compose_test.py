@@ -1,0 +1,146 @@
+"""`troupe apply` runs Compose files, and starts instances after their dependencies."""
+
+import base64
+import json
+import unittest
+import urllib.request
+
+from identities import free_port
+from oci_registry import PASSWORD, SERVE, USER, RegistryTest
+from troupe_e2e import eventually
+
+SHOP = """
+x-base: &base {image: $IMAGE, init: true, volumes: ["data:/data"]}
+services:
+  app:
+    <<: *base
+    command: sh -c 'echo app >>/data/order; exec httpd -f -v -h /data'
+    depends_on: {setup: {condition: service_completed_successfully}}
+    ports: ["127.0.0.1:$PORT:80"]
+    volumes: ["data:/data", "./uploads:/uploads"]
+    environment: {WORD: $WORD, EMPTY: ""}
+    secrets: [key]
+    tmpfs: /scratch:size=1m
+    mem_limit: 64m
+  setup:
+    <<: *base
+    command: sh -c 'echo setup of $$(wget -qO- db/hostname) >>/data/order'
+    depends_on: {db: {condition: service_healthy}}
+  db:
+    <<: *base
+    command: sh -c 'sleep 0.5; echo db >>/data/order; exec httpd -f -h /etc'
+    healthcheck: {test: "wget -qO- 127.0.0.1/hostname", interval: 1s, retries: 60}
+    restart: unless-stopped
+volumes: {data: }
+secrets: {key: {file: key.txt}}
+"""
+
+
+class Compose(RegistryTest):
+    driver = "dir"
+
+    @classmethod
+    def furnish(cls):
+        cls.image = cls.registry.push("plain").removeprefix("docker:")
+
+    def stack(self, word, text):
+        """Writes the files of a stack, and returns its name."""
+        name = self.daemon.name(word)
+        directory = self.daemon.home / name
+        if not directory.exists():
+            directory.mkdir()
+            self.addCleanup(self.daemon.troupe, "apply", "--prune", "--yes", "-f", "-", stdin=f"name: {name}")
+            self.port = free_port()
+            (directory / ".env").write_text(f"IMAGE={self.image}\nPORT={self.port}\nWORD=hunter2\n")
+            (directory / "key.txt").write_text("private")
+            (directory / "key.txt").chmod(0o600)
+        (directory / "compose.yaml").write_text(text)
+        return name
+
+    def apply(self, name, *words, **more):
+        return self.daemon.troupe("apply", *words, "-f", self.daemon.home / name / "compose.yaml", **more)
+
+    def refused(self, text):
+        before = self.resources()
+        said = self.refusal("apply", "-f", self.daemon.home / self.stack("refused", text) / "compose.yaml")
+        self.assertEqual(self.resources(), before)
+        return said
+
+    def resources(self):
+        return self.daemon.get("/1.0/apply/export")
+
+    def test_two_stacks_start_in_order_and_a_second_apply_changes_nothing(self):
+        for word in ("one", "two"):
+            name = self.stack(word, SHOP)
+            self.assertNotIn("hunter2", self.apply(name).stdout)
+            eventually(lambda: ":80 " in self.sh(f"{name}-app", "netstat -ltn"), "the web server")
+            self.assertEqual(self.apply(name).stdout, "No changes\n")
+            with urllib.request.urlopen(f"http://127.0.0.1:{self.port}/order") as reply:
+                self.assertEqual(reply.read().decode(), f"db\nsetup of {name}-db\napp\n")
+        self.assertNotIn("127.0.0.1", self.await_output(f"{name}-app", "response:200"))
+        self.sh(f"{name}-app", "echo $WORD ${EMPTY-unset} $(cat /run/secrets/key) $(stat -fc %T /scratch) >/uploads/seen")
+        self.assertEqual((self.daemon.home / name / "uploads/seen").read_text(), "hunter2 private tmpfs\n")
+        self.daemon.troupe("document", "show", name, "--exit-code")
+        self.daemon.troupe("apply", "diff", "--exit-code", "-f", "-", stdin=self.apply(name, "convert").stdout)
+        self.daemon.turn("stop", f"{name}-db")
+        self.stack("two", SHOP.replace("$WORD", "other"))
+        self.assertRegex(self.apply(name).stdout, f"(?s)start instance {name}-db.*next start of {name}-app: environment.WORD")
+
+    def test_a_dependency_that_fails_rolls_everything_back(self):
+        image = self.registry.push("data", Volumes={"/data": {}}).removeprefix("docker:")
+        for condition, keys, why in (("completed_successfully", "command: sh -c 'exit 3'", "has exited with status 3"),
+                                     ("healthy", "healthcheck: {test: exit 1, retries: 1, interval: 1s}", "is unhealthy"),
+                                     ("healthy", "", "has no health check"), ("started", "depends_on: [a]", "has a cycle")):
+            self.assertIn(why, self.refused(f"""services:
+              a: {{image: $IMAGE, depends_on: {{b: {{condition: service_{condition}}}}}}}
+              b: {{image: "{image}", {keys}}}"""))
+
+    def test_a_wait_can_be_cancelled(self):
+        first, second = self.daemon.name("first"), self.daemon.name("second")
+        instances = [{"name": second, "image": "busybox", "depends_on": {first: "completed"}}, {"name": first, "image": "busybox"}]
+        operation = self.daemon.request("POST", "/1.0/apply", {"document": {"instances": instances}})[1]["operation"]
+        eventually(lambda: "Running" in [each["status"] for each in self.daemon.get("/1.0/instances?recursion=1")], "the first start")
+        self.sh(first, "true")
+        self.addCleanup(self.daemon.delete, first, check=False)
+        self.daemon.request("DELETE", operation)
+        self.assertIn("cancelled", json.dumps(self.daemon.request("GET", operation + "/wait")[1]))
+        self.assertEqual(self.daemon.request("GET", f"/1.0/instances/{second}")[0], 404)
+
+    def test_unsupported_keys_and_foreign_instances_are_refused(self):
+        text = "services: {a: {image: $IMAGE, privileged: true, read_only: true}}"
+        self.assertRegex(self.refused(text), "Warning: services.a.read_only: .*\nUnsupported: services.a.privileged: ")
+        self.assertIn("create instance", self.apply(self.stack("refused", text), "diff", "--ignore-unsupported").stdout)
+        other = self.launch("other", "busybox")
+        self.assertIn("is not part of this stack", self.refused(f"services: {{a: {{image: $IMAGE, container_name: {other}}}}}"))
+
+    def test_a_new_image_needs_an_update_and_its_volumes_are_no_drift(self):
+        def declare(image, more=""):
+            return self.stack("images", f"services: {{a: {{image: '{image.removeprefix('docker:')}', network_mode: none, {more}}}}}")
+        name = declare(self.registry.push("app:1", Volumes={"/one": {}}))
+        self.apply(name)
+        self.apply(name, "diff", "--exit-code")
+        newer = self.registry.push("app:2", Volumes={"/one": {}, "/two": {}}, Healthcheck={"Test": ["CMD", "true"], "Interval": 10**9})
+        self.assertIn(f"troupe update {name}-a {newer}\n", self.apply(declare(newer)).stdout)
+        self.daemon.troupe("update", f"{name}-a", newer, "--yes")
+        self.assertEqual(self.apply(name).stdout, "No changes\n")
+        self.apply(declare(newer, "tmpfs: /one"))
+        self.assertEqual(set(self.instance(f"{name}-a")["devices"]), {"eth0", "mount-one", "volume-two"})
+
+    def test_the_password_of_a_registry_is_not_stored(self):
+        host = self.registry.private_host()
+        self.registry.push("private", script=f"echo private; {SERVE}")
+        text = f"services: {{a: {{image: '{host}/private', network_mode: none, environment: [A=$WORD]}}}}"
+        self.refused(text)
+        (self.daemon.home / ".docker").mkdir()
+        (self.daemon.home / ".docker/config.json").write_text(json.dumps({"auths": {host: {"auth": base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()}}}))
+        name = self.stack("private", text)
+        said = self.apply(name, "diff", "--format", "json").stdout + self.apply(name).stdout + self.refused(text.replace("/private", "/missing"))
+        self.await_output(f"{name}-a", "private")
+        self.apply(name, "diff", "--exit-code")
+        files = [self.daemon.home / "trouped.out", *next(self.daemon.dir.rglob("local.mdb")).parent.iterdir()]
+        stored = said.encode() + b"".join(each.read_bytes() for each in files if each.is_file())
+        self.assertFalse(PASSWORD.split("/")[0].encode() in stored)
+
+
+if __name__ == "__main__":
+    unittest.main()
