@@ -3,8 +3,11 @@
 #include "messages/json_plan.hpp"
 #include "messages/time.hpp"
 
+#include <capnp/any.h>
 #include <charconv>
+#include <cstring>
 #include <kj/encoding.h>
+#include <unordered_map>
 
 namespace troupe {
 namespace {
@@ -27,19 +30,27 @@ void write_number(std::string& out, Number number) {
 std::string_view as_view(capnp::Text::Reader text) { return {text.begin(), text.size()}; }
 std::string_view as_text(DynamicValue::Reader value) { return as_view(value.as<capnp::Text>()); }
 
+void write_text_map(std::string& out, capnp::List<schema::KeyValue>::Reader entries) {
+  out += '{';
+  for (auto entry : entries) {
+    write_json_name(out, as_view(entry.getKey()));
+    write_json_string(out, as_view(entry.getValue()));
+  }
+  out += '}';
+}
+
+void write_texts(std::string& out, capnp::List<capnp::Text>::Reader texts) {
+  out += '[';
+  for (auto each : texts) write_json_string(out.back() == '[' ? out : out += ',', as_view(each));
+  out += ']';
+}
+
 // A list of two-field structs as an object: the first field is the key, the second the value.
 void write_map(std::string& out, DynamicList::Reader list) {
-  out += '{';
   auto schema = list.getSchema().getStructElementType();
-  if (schema == capnp::Schema::from<schema::KeyValue>()) {
-    // Most maps by far, and several times as fast as by reflection.
-    for (auto entry : list.as<capnp::List<schema::KeyValue>>()) {
-      write_json_name(out, as_view(entry.getKey()));
-      write_json_string(out, as_view(entry.getValue()));
-    }
-    out += '}';
-    return;
-  }
+  if (schema == capnp::Schema::from<schema::KeyValue>())
+    return write_text_map(out, list.as<capnp::List<schema::KeyValue>>());
+  out += '{';
   auto& plan = plan_of(schema);
   for (auto entry : list) {
     auto pair = entry.as<DynamicStruct>();
@@ -121,10 +132,130 @@ bool is_empty(DynamicValue::Reader value) {
   }
 }
 
-void write_field(std::string& out, DynamicStruct::Reader from, const field_plan& plan) {
+/// Reflection looks up a field's type at each access, which takes most of a list's time. This reads the frequent types
+/// from their place in the struct.
+class field_writer {
+public:
+  explicit field_writer(const field_plan& plan) : plan_{plan} {
+    auto proto = plan.field.getProto();
+    if (!proto.isSlot() || proto.getSlot().getHadExplicitDefault() || plan.in_union || plan.secret || plan.raw) return;
+    offset_ = proto.getSlot().getOffset();
+    auto type = plan.field.getType();
+    if (plan.nullable && type.isStruct()) is_ = shape::optional;
+    if (plan.nullable) return;
+    if (type.isText()) is_ = shape::text;
+    if (type.isEnum()) is_ = shape::enumerant;
+    if (type.isEnum())
+      for (auto each : type.asEnum().getEnumerants())
+        write_json_string(enumerants_.emplace_back(), json_detail::name_of(each));
+    if (type.isBool()) is_ = shape::boolean;
+    if (type.isInt64() && plan.time) is_ = shape::time;
+    if (type.isList())
+      is_ = plan.map && type.asList() == capnp::Schema::from<capnp::List<schema::KeyValue>>() ? shape::text_map
+                                                                                              : shape::list;
+    if (type.isList() && type.asList().getElementType().isText()) is_ = shape::texts;
+  }
+
+  void write(std::string& out, const DynamicStruct::Reader& from, const capnp::AnyStruct::Reader& raw) const {
+    switch (is_) {
+      case shape::text:
+        if (auto text = pointer(raw).getAs<capnp::Text>(); begin(out, text.size() == 0))
+          write_json_string(out, as_view(text));
+        return;
+      case shape::boolean:
+        if (bool value = (number<uint8_t>(raw, offset_ / 8) >> offset_ % 8 & 1) != 0; begin(out, !value))
+          out += value ? "true" : "false";
+        return;
+      case shape::time:
+        if (auto time = number<int64_t>(raw, offset_); begin(out, time == 0)) write_json_string(out, to_rfc3339(time));
+        return;
+      case shape::text_map:
+        if (auto map = pointer(raw).getAs<capnp::List<schema::KeyValue>>(); begin(out, map.size() == 0))
+          write_text_map(out, map);
+        return;
+      case shape::texts:
+        if (auto list = pointer(raw).getAs<capnp::List<capnp::Text>>(); begin(out, list.size() == 0))
+          write_texts(out, list);
+        return;
+      case shape::enumerant:
+        if (auto index = number<uint16_t>(raw, offset_); begin(out, false))
+          out += index < enumerants_.size() ? enumerants_[index].c_str() : "null";
+        return;
+      case shape::list:
+        if (pointer(raw).getAs<capnp::AnyList>().size() > 0) break;
+        if (begin(out, true)) out += plan_.map ? "{}" : "[]";
+        return;
+      case shape::optional:
+        if (!pointer(raw).isNull()) break;
+        if (begin(out, true)) out += "null";
+        return;
+      case shape::other:
+        break;
+    }
+    write_field(out, from, plan_);
+  }
+
+private:
+  enum class shape : uint8_t { other, text, boolean, time, enumerant, text_map, texts, list, optional };
+
+  // The record of an older release may end before the field.
+  capnp::AnyPointer::Reader pointer(const capnp::AnyStruct::Reader& raw) const {
+    auto all = raw.getPointerSection();
+    return offset_ < all.size() ? all[offset_] : capnp::AnyPointer::Reader{};
+  }
+  template <class Number>
+  static Number number(const capnp::AnyStruct::Reader& raw, size_t index) {
+    auto bytes = raw.getDataSection();
+    uint64_t out = 0;
+    for (size_t at = (index + 1) * sizeof(Number); at <= bytes.size() && at > index * sizeof(Number);)
+      out = out << 8 | bytes[--at];
+    return static_cast<Number>(out);
+  }
+
+  /// Writes the name. False: the field is omitted.
+  bool begin(std::string& out, bool is_empty) const {
+    if (is_empty && plan_.omit_empty) return false;
+    if (!out.empty() && out.back() != '{') out += ',';
+    out += plan_.label;
+    return true;
+  }
+
+  field_plan plan_;
+  shape is_ = shape::other;
+  uint32_t offset_ = 0;
+  std::vector<std::string> enumerants_; // as JSON
+};
+
+const std::vector<field_writer>& writers_of(capnp::StructSchema schema) {
+  thread_local std::unordered_map<const void*, std::vector<field_writer>> all;
+  const auto& plans = plan_of(schema);
+  return all.try_emplace(&plans, plans.begin(), plans.end()).first->second;
+}
+
+/// Whether one of eight bytes is a control character, a quotation mark or a backslash.
+bool needs_escape(uint64_t bytes) {
+  constexpr uint64_t each = 0x0101010101010101;
+  return (((bytes - ' ' * each) | ((bytes ^ '"' * each) - each) | ((bytes ^ '\\' * each) - each)) & ~bytes &
+          0x80 * each) != 0;
+}
+
+inline char* put_escaped(char* to, char c) {
+  if (static_cast<unsigned char>(c) >= ' ') {
+    if (c == '"' || c == '\\') *to++ = '\\';
+    *to++ = c;
+    return to;
+  }
+  if (c == '\n' || c == '\t' || c == '\r') return std::copy_n(c == '\n' ? "\\n" : c == '\t' ? "\\t" : "\\r", 2, to);
+  to = std::copy_n(c < 16 ? "\\u000" : "\\u001", 5, to);
+  *to++ = "0123456789abcdef"[c & 15];
+  return to;
+}
+
+} // namespace
+
+void json_detail::write_field(std::string& out, DynamicStruct::Reader from, const field_plan& plan) {
   if (plan.secret || (plan.nullable && plan.omit_empty && !from.has(plan.field))) return;
-  bool is_in_union = plan.field.getProto().getDiscriminantValue() != capnp::schema::Field::NO_DISCRIMINANT;
-  if (is_in_union && !from.has(plan.field)) return;
+  if (plan.in_union && !from.has(plan.field)) return;
   auto value = from.get(plan.field);
   if (plan.omit_empty && is_empty(value)) return;
   if (!out.empty() && out.back() != '{') out += ',';
@@ -141,42 +272,21 @@ void write_field(std::string& out, DynamicStruct::Reader from, const field_plan&
   }
 }
 
-} // namespace
-
 void write_json_string(std::string& out, std::string_view value) {
-  out += '"';
-  size_t plain = 0;
-  for (size_t i = 0; i < value.size(); ++i) {
-    auto c = static_cast<unsigned char>(value[i]);
-    if (c >= 0x20 && c != '"' && c != '\\') continue;
-    out.append(value, plain, i - plain);
-    plain = i + 1;
-    switch (c) {
-      case '"':
-        out += "\\\"";
-        break;
-      case '\\':
-        out += "\\\\";
-        break;
-      case '\n':
-        out += "\\n";
-        break;
-      case '\t':
-        out += "\\t";
-        break;
-      case '\r':
-        out += "\\r";
-        break;
-      default: {
-        static constexpr char digits[] = "0123456789abcdef";
-        out += "\\u00";
-        out += digits[c >> 4];
-        out += digits[c & 15];
-      }
-    }
+  char buffer[512], *to = buffer;
+  *to++ = '"';
+  for (uint64_t word = 0; !value.empty();) {
+    if (std::end(buffer) - to < 64) out.append(buffer, static_cast<size_t>(std::exchange(to, buffer) - buffer));
+    const auto piece = value.substr(0, sizeof word);
+    value.remove_prefix(piece.size());
+    if (piece.size() == sizeof word) std::memcpy(&word, piece.data(), sizeof word);
+    if (piece.size() == sizeof word && !needs_escape(word))
+      to = std::copy_n(piece.data(), sizeof word, to);
+    else
+      for (char c : piece) to = put_escaped(to, c);
   }
-  out.append(value, plain);
-  out += '"';
+  *to++ = '"';
+  out.append(buffer, static_cast<size_t>(to - buffer));
 }
 
 void write_json_name(std::string& out, std::string_view name) {
@@ -186,7 +296,8 @@ void write_json_name(std::string& out, std::string_view name) {
 }
 
 void write_json_fields(std::string& out, DynamicStruct::Reader value) {
-  for (auto& plan : plan_of(value.getSchema())) write_field(out, value, plan);
+  const capnp::AnyStruct::Reader raw = value;
+  for (const auto& field : writers_of(value.getSchema())) field.write(out, value, raw);
 }
 
 void write_json(std::string& out, DynamicStruct::Reader value) {

@@ -76,17 +76,20 @@ std::string to_rfc3339(int64_t ns) {
   auto day = floor<days>(at);
   year_month_day date{day};
   hh_mm_ss clock{at - day};
-  std::array<char, 40> text;
-  int length = std::snprintf(text.data(), text.size(), "%04d-%02u-%02uT%02d:%02d:%02d", int(date.year()),
-                             unsigned(date.month()), unsigned(date.day()), int(clock.hours().count()),
-                             int(clock.minutes().count()), int(clock.seconds().count()));
-  std::string made{text.data(), static_cast<size_t>(length)};
-  if (auto fraction = fraction_of_time(ns)) {
-    length = std::snprintf(text.data(), text.size(), ".%09d", int(fraction));
-    made.append(text.data(), static_cast<size_t>(length));
-    made.erase(made.find_last_not_of('0') + 1);
-  }
-  return made += 'Z';
+  std::string made = "0000-00-00T00:00:00.000000000Z";
+  auto put = [&](size_t last, auto value) { // several times as fast as printf
+    for (; value > 0; value /= 10) made[last--] = static_cast<char>('0' + value % 10);
+  };
+  put(3, int(date.year()) % 10'000);
+  put(6, unsigned(date.month()));
+  put(9, unsigned(date.day()));
+  put(12, clock.hours().count());
+  put(15, clock.minutes().count());
+  put(18, clock.seconds().count());
+  put(28, fraction_of_time(ns));
+  made.erase(made.find_last_not_of("0Z") + 1);
+  if (made.back() == '.') made.pop_back();
+  return std::move(made += 'Z');
 }
 
 outcome<int64_t> from_rfc3339(std::string_view text) {
