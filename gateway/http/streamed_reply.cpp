@@ -20,11 +20,15 @@ outcome<streamed_reply> streamed_reply::open(const responder& to, http_response 
 }
 
 bool streamed_reply::write(std::string_view bytes) {
-  unsent_ += bytes;
-  auto sent = ::send(socket_.get(), unsent_.data() + taken_, unsent_.size() - taken_, MSG_NOSIGNAL);
-  if (sent < 0) return errno == EAGAIN || errno == EINTR;
-  taken_ += static_cast<size_t>(sent);
-  if (taken_ > unsent_.size() / 2) unsent_.erase(0, std::exchange(taken_, 0));
+  const bool is_behind = !unsent_.empty();
+  if (is_behind) bytes = std::string_view{unsent_ += bytes}.substr(taken_);
+  auto sent = ::send(socket_.get(), bytes.data(), bytes.size(), MSG_NOSIGNAL);
+  if (sent < 0 && errno != EAGAIN && errno != EINTR) return false;
+  const auto count = static_cast<size_t>(std::max<ssize_t>(sent, 0));
+  if (!is_behind)
+    unsent_ = bytes.substr(count);
+  else if ((taken_ += count) > unsent_.size() / 2)
+    unsent_.erase(0, std::exchange(taken_, 0));
   return true;
 }
 

@@ -3,6 +3,7 @@
 #include "gateway/rest/routes.hpp"
 #include "gateway/views/instance_filter.hpp"
 #include "gateway/views/instance_view.hpp"
+#include "gateway/views/instance_writer.hpp"
 #include "messages/percent.hpp"
 #include "messages/try.hpp"
 
@@ -74,8 +75,10 @@ private:
       if ((query_.type && spec.getType() != *query_.type) || !passes(query_.filter, expand_, spec)) return;
       if (query_.recursion == 0) return add_url(instance);
       auto status = expand_.members().status_of(spec);
-      query_.recursion == 1 ? write_instance(out_.next(), expand_, spec, status)
-                            : write_instance_full(out_.next(), from_.with(), expand_, spec, status, others_);
+      auto& text = out_.next();
+      if (query_.recursion != 1) return write_instance_full(text, from_.with(), expand_, spec, status, others_);
+      writer_.write_fields(text += '{', spec, status);
+      text += '}';
     });
   }
 
@@ -90,6 +93,7 @@ private:
   measured_elsewhere others_; // before the read view, because it waits
   snapshot records_ = from_.with().db.read();
   expander expand_{records_};
+  instance_writer writer_{expand_};
 };
 
 } // namespace

@@ -6,7 +6,7 @@
 namespace troupe {
 namespace {
 
-constexpr size_t whole_list_bytes_max = 256 << 10, list_piece_bytes = 64 << 10;
+constexpr size_t whole_list_bytes_max = 256 << 10, list_piece_bytes = 192 << 10;
 
 } // namespace
 

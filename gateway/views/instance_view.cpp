@@ -1,6 +1,5 @@
 #include "gateway/views/instance_view.hpp"
 
-#include "actors/config/volatile_keys.hpp"
 #include "actors/instances/machine_links.hpp"
 #include "actors/records/instance_lifecycle.hpp"
 #include "actors/records/instance_records.hpp"
@@ -9,6 +8,7 @@
 #include "actors/storage/pools.hpp"
 #include "backends/instance/vm_accelerators.hpp"
 #include "gateway/cluster/cluster_door.hpp"
+#include "gateway/views/instance_writer.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/link_addresses.hpp"
 #include "messages/json.hpp"
@@ -18,63 +18,6 @@
 
 namespace troupe {
 namespace {
-
-void write_devices(std::string& out, const device_map& devices) {
-  write_json_name(out, "expanded_devices");
-  out += '{';
-  for (auto& [name, device] : devices) write_map(out, name, device);
-  out += '}';
-}
-
-void write_status(std::string& out, schema::InstanceStatus::Reader status) {
-  auto shown = shown_status(status);
-  write_json_name(out, "status");
-  write_json_string(out, shown.word);
-  write_json_name(out, "status_code");
-  out += std::to_string(shown.code);
-  write_json_name(out, "conditions");
-  write_json(out, status.getConditions());
-  write_json_name(out, "last_used_at");
-  write_json_string(out, to_rfc3339(status.getLastUsedAt()));
-  if (status.getStartError().size() == 0) return;
-  write_json_name(out, "start_error");
-  write_json_string(out, view(status.getStartError()));
-}
-
-// Quotes in strings are escaped: only the field itself looks like this.
-void add_to_config(std::string& out, size_t from, const config_map& more) {
-  constexpr std::string_view config = "\"config\":{";
-  auto at = out.find(config, from) + config.size();
-  std::string text = "{";
-  for (auto& [key, value] : more) {
-    write_json_name(text, key);
-    write_json_string(text, value);
-  }
-  if (text.size() > 1 && out[at] != '}') text += ',';
-  out.insert(at, text, 1);
-}
-
-// It is the last field of the record that is shown.
-void name_location(std::string& out, const std::string& name) {
-  constexpr std::string_view field = "\"location\":";
-  out.resize(out.rfind(field) + field.size());
-  write_json_string(out, name);
-}
-
-void write_fields(std::string& out, expander& expand, schema::InstanceSpec::Reader spec, const status_record& status) {
-  auto begin = out.size();
-  write_json_fields(out, spec);
-  name_location(out, expand.members().name_at(view(spec.getLocation())));
-  auto effective = expand(spec);
-  status.read([&](schema::InstanceStatus::Reader s) {
-    auto told = told_keys(spec, effective.config, s);
-    add_to_config(out, begin, told);
-    effective.config.merge(told);
-    write_status(out, s);
-  });
-  write_map(out, "expanded_config", effective.config);
-  write_devices(out, effective.devices);
-}
 
 void write_snapshots(std::string& out, const services& with, const snapshot& records,
                      schema::InstanceSpec::Reader spec) {
@@ -139,7 +82,7 @@ status_word shown_status(schema::InstanceStatus::Reader status) {
 void write_instance(std::string& out, expander& expand, schema::InstanceSpec::Reader spec,
                     const status_record& status) {
   out += '{';
-  write_fields(out, expand, spec, status);
+  instance_writer{expand}.write_fields(out, spec, status);
   out += '}';
 }
 
@@ -267,7 +210,7 @@ void write_state(std::string& out, services& with, expander& expand, schema::Ins
 void write_instance_full(std::string& out, services& with, expander& expand, schema::InstanceSpec::Reader spec,
                          const status_record& status, const measured_elsewhere& others) {
   out += '{';
-  write_fields(out, expand, spec, status);
+  instance_writer{expand}.write_fields(out, spec, status);
   write_backups(out, expand.records(), spec);
   write_snapshots(out, with, expand.records(), spec);
   write_state(out, with, expand, spec, status, others);
