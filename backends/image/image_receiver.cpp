@@ -38,12 +38,15 @@ outcome<void> image_receiver::write_part(bool is_rootfs, std::string_view bytes)
 }
 
 void image_receiver::hash(std::string_view bytes) {
-  hashing_.push_back(hasher_.submit([this, copy = std::string{bytes}] { sum_.add(copy); }));
+  hashing_.push_back(hasher_.submit([this, copy = std::move(hashed_.assign(bytes))]() mutable {
+    sum_.add(copy);
+    return std::move(copy);
+  }));
   await_hashes(hashes_ahead);
 }
 
 void image_receiver::await_hashes(size_t left) {
-  for (; hashing_.size() > left; hashing_.pop_front()) hashing_.front().get();
+  for (; hashing_.size() > left; hashing_.pop_front()) hashed_ = hashing_.front().get();
 }
 
 outcome<image_upload> image_receiver::finish(unique_fd body) {

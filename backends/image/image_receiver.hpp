@@ -34,7 +34,8 @@ private:
   uint64_t seen_ = 0; // bytes
   steady_writeback writeback_;
   sha256_sum sum_;
-  std::deque<std::future<void>> hashing_;
+  std::deque<std::future<std::string>> hashing_;
+  std::string hashed_;    // a buffer to use again, because new pages cost as much as the hash
   worker_threads hasher_; // last, because its jobs use `sum_`
 };
 

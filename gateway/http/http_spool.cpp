@@ -1,5 +1,6 @@
 #include "gateway/http/http_spool.hpp"
 
+#include "gateway/http/body_consumer.hpp"
 #include "gateway/http/http_context.hpp"
 #include "gateway/http/http_file_job.hpp"
 
@@ -60,6 +61,8 @@ void http_spool::observe() {
   run_blocking(
       *context_, [this] { observer_->take(writing_); },
       [self = shared_from_this()] {
+        if (auto* consumer = dynamic_cast<body_consumer*>(self->observer_.get()); consumer && consumer->stores_body())
+          return self->ended(std::ssize(self->writing_));
         self->job_ = false;
         if (self->on_progress_) self->run();
       });

@@ -2,7 +2,9 @@
 #include "actors/images/image_publish.hpp"
 #include "actors/images/image_send.hpp"
 #include "actors/records/image_records.hpp"
+#include "actors/records/members.hpp"
 #include "backends/image/image_receiver.hpp"
+#include "gateway/http/body_consumer.hpp"
 #include "gateway/rest/all_projects.hpp"
 #include "gateway/rest/image_seal.hpp"
 #include "gateway/rest/overviews.hpp"
@@ -232,17 +234,21 @@ void put_image_with(const rest_request& from, bool patch) {
                         from.project});
 }
 
-struct image_observer final : body_observer {
-  image_observer(std::string_view content_type, const std::string& spool)
-      : receiver{std::string{content_type}, spool} {}
+struct image_observer final : body_consumer {
+  // A request with a key is hashed from its file, and a cluster member may forward that file.
+  image_observer(const http_request& head, const services& with)
+      : receiver{std::string{head.header("Content-Type")}, with.dir.spool},
+        needs_file{!head.header("Idempotency-Key").empty() || is_clustered(with.db.read())} {}
+  bool stores_body() const override { return receiver.is_form() && !needs_file; }
   void take(std::string_view bytes) override { receiver.take(bytes); }
   image_receiver receiver;
+  bool needs_file;
 };
 
 } // namespace
 
 std::shared_ptr<body_observer> image_observer_for(const http_request& head, const services& with) {
-  return std::make_shared<image_observer>(head.header("Content-Type"), with.dir.spool);
+  return std::make_shared<image_observer>(head, with);
 }
 
 void get_images(const rest_request& from) {
@@ -255,7 +261,7 @@ void post_images(const rest_request& from) {
     auto& receiver = dynamic_cast<image_observer&>(*observer).receiver;
     auto start = read_start(from, 1 << 20);
     if (!receiver.is_form() && start.starts_with('{')) return post_json(from, start);
-    if (start.empty()) return reply_error(from, {fault::invalid, "The image is missing"});
+    if (from.http->spool_size == 0) return reply_error(from, {fault::invalid, "The image is missing"});
     auto files = receiver.finish(std::move(from.http->spool));
     if (!files) return reply_error(from, files.error());
     auto upload = upload_of(from, std::move(*files));
