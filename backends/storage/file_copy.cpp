@@ -9,6 +9,7 @@
 #include <linux/fs.h>
 #include <memory>
 #include <sys/ioctl.h>
+#include <sys/sendfile.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -34,6 +35,11 @@ int copy_by_hand(int in, int out, off_t at, off_t end) {
   return 0;
 }
 
+// Between two kinds of file system, which copy_file_range refuses. It saves the copy through our own buffer.
+ssize_t send_range(int in, int out, off_t at, size_t size) {
+  return lseek(out, at, SEEK_SET) == at ? sendfile(out, in, &at, size) : -1;
+}
+
 int copy_range(int in, int out, off_t at, off_t end, const cancel_token* stop) {
   constexpr off_t step = 64 << 20; // between two looks at `stop`
   const bool on_nfs = is_on_nfs(out);
@@ -42,6 +48,7 @@ int copy_range(int in, int out, off_t at, off_t end, const cancel_token* stop) {
     off_t from = at, to = at;
     auto size = std::min(end - at, step);
     auto done = on_nfs ? -1 : copy_file_range(in, &from, out, &to, static_cast<size_t>(size), 0);
+    if (done < 0 && !on_nfs && errno == EXDEV) done = send_range(in, out, at, static_cast<size_t>(size));
     if (done == 0) return 0; // the file became shorter meanwhile
     if (done < 0 && (on_nfs || errno == EXDEV || errno == EINVAL || errno == EOPNOTSUPP || errno == ENOSYS)) {
       if (int error = copy_by_hand(in, out, at, at + size); error != 0) return error;

@@ -91,6 +91,8 @@ outcome<std::vector<unique_fd>> confine(std::vector<visible_tree> trees, tree_ac
   TRY(drop_rights_for(how, on_nfs ? file_identity::root : file_identity::own));
   TRY(die_with(parent));
   if (threads) TRY(threads->start());
+  if (threads && how != tree_access::read)
+    TRY(threads->files.start(1, 2, [how] { return allow_file_calls_only(how); }));
   TRY(allow_file_calls_only(how));
   return roots;
 }

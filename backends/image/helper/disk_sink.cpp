@@ -1,8 +1,8 @@
 #include "backends/image/helper/disk_sink.hpp"
 
 #include "backends/image/disk_records.hpp"
+#include "backends/image/helper/file_closer.hpp"
 #include "backends/storage/overlay_marks.hpp"
-#include "backends/storage/writeback.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -222,12 +222,8 @@ outcome<void> disk_sink::end_file(const attributes& attrs) {
   if (passes_on()) return {};
   if (file_end_ < file_size_ && ftruncate(file_.get(), static_cast<off_t>(file_size_)) != 0)
     return failed("extend", file_path_);
-  if (file_end_ >= early_writeback_min) start_writeback(file_.get());
-  if (auto ok = settle(file_.get(), file_path_, attrs); !ok) return ok;
-  const timespec times[] = {attrs.modified, attrs.modified};
-  if (futimens(file_.get(), times) != 0) return failed("set the times of", file_path_);
-  file_.reset();
-  return {};
+  if (!attrs.xattrs.empty()) TRY(settle(file_.get(), file_path_, attrs));
+  return written_files().add({std::move(file_), file_path_, file_end_, attrs, !attrs.xattrs.empty()});
 }
 
 outcome<void> disk_sink::remove(const std::string& path, entry_kind kind) {
@@ -239,6 +235,7 @@ outcome<void> disk_sink::remove(const std::string& path, entry_kind kind) {
 }
 
 outcome<void> disk_sink::finish() {
+  TRY(written_files().finish());
   for (const auto& [path, acl] : default_acls_) {
     auto directory = TRY(open_beneath(path));
     if (fsetxattr(directory.get(), default_acl, acl.data(), acl.size(), 0) != 0)

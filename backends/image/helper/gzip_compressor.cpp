@@ -12,7 +12,8 @@ namespace troupe::unpack {
 namespace {
 
 // About 2 % larger than gzip's own default.
-constexpr int default_deflate_level = 4;
+constexpr int default_deflate_level = 3;
+constexpr size_t blocks_queued_max = 24; // small files are slow to read, and large ones slow to compress
 
 // libdeflate cannot leave a stream open. This clears the mark of its last block, and reaches a byte boundary with an
 // empty stored block: three zero bits, padding, and its length.
@@ -53,7 +54,7 @@ public:
     auto& threads = codecs().parallel;
     pending_.push_back(
         threads.submit([plain = std::move(block), level = level_] { return deflate_piece(plain, level); }));
-    return write_until(2 * threads.size());
+    return write_until(blocks_queued_max);
   }
 
   outcome<void> finish() override {
