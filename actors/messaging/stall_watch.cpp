@@ -1,6 +1,7 @@
 #include "actors/messaging/stall_watch.hpp"
 
 #include "actors/messaging/warnings.hpp"
+#include "runtime/memory.hpp"
 
 #include <condition_variable>
 
@@ -34,9 +35,12 @@ void stall_watch::run(const std::stop_token& stop) {
   std::condition_variable_any timer;
   auto& busy = with_.actors->has_requests;
   while (!stop.stop_requested()) {
-    busy.wait(false);
     if (timer.wait_for(hold, stop, std::chrono::seconds{30}, [&] { return stop.stop_requested(); })) return;
-    busy = false;
+    if (!busy.exchange(false)) { // the daemon has become idle
+      drop_start_pages();
+      if (!stop.stop_requested()) busy.wait(false);
+      continue;
+    }
     check(std::chrono::steady_clock::now());
     if (!with_.actors->overdue(actor_info::time::max() - std::chrono::seconds{1}).empty()) busy = true;
   }
