@@ -27,6 +27,7 @@
 #include "messages/move_guard.capnp.h"
 
 #include <caf/event_based_actor.hpp>
+#include <capnp/any.h>
 
 namespace troupe {
 namespace {
@@ -65,6 +66,19 @@ void submit(const instance_ptr& me, const std::shared_ptr<saga>& work, const ope
   ask<operation_record>(me->self, me->with.find(role::operations), begin_saga{work}, begun);
 }
 
+bool may_remove_nics(const instance_data& me, const saga& plan) {
+  auto written = std::ranges::find(plan.commit.writes, table::instances, &write::where);
+  auto stored = me.spec();
+  if (!stored || written == plan.commit.writes.end() || !written->value || !is_down(me)) return true;
+  return stored->read([&](auto before) {
+    return spec_record::from_bytes(*written->value).read([&](auto after) {
+      using any = capnp::AnyList::Reader;
+      return any{before.getDevices()} != any{after.getDevices()} ||
+             any{before.getProfiles()} != any{after.getProfiles()};
+    });
+  });
+}
+
 // Tells the networks of the NICs that the next change removes, also of a stopped instance, when that change has ended.
 void release_removed_nics_later(const instance_ptr& me) {
   auto before = possible_nics(*me);
@@ -86,7 +100,8 @@ void begin(const instance_ptr& me, const planner& plan, const operation_promise&
     return serve_next(me);
   }
   if (exclusive) me->busy = true;
-  if (exclusive && has_word("instance.update instance.restore instance.refresh", (*work)->kind))
+  if (exclusive && has_word("instance.update instance.restore instance.refresh", (*work)->kind) &&
+      may_remove_nics(*me, **work))
     release_removed_nics_later(me);
   if (!(*work)->claim) return submit(me, *work, promise, exclusive);
   auto whose = (*work)->claimant.empty() ? me->id() : (*work)->claimant;

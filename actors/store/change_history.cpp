@@ -6,6 +6,7 @@
 #include "messages/certificate.capnp.h"
 #include "messages/identity.capnp.h"
 #include "messages/json.hpp"
+#include "messages/json_plan.hpp"
 #include "messages/json_text.hpp"
 #include "messages/sink.capnp.h"
 #include "messages/volume_snapshot.capnp.h"
@@ -52,12 +53,26 @@ const tracked_table* tracking_of(table where) {
   return at == all.end() ? nullptr : &*at;
 }
 
-nlohmann::json record_as_json(const tracked_table& of, std::string_view bytes) {
+/// Each tracked field as JSON, with its name.
+std::set<std::string> rendered_fields(const tracked_table& of, const std::optional<std::string>& bytes) {
+  std::set<std::string> out;
+  if (!bytes) return out;
+  message<capnp::AnyPointer>::from_bytes(*bytes).read([&](capnp::AnyPointer::Reader any) {
+    auto record = any.getAs<capnp::DynamicStruct>(of.schema);
+    for (const auto& field : json_detail::plan_of(of.schema)) {
+      std::string shown;
+      if (has_word(of.fields, field.name)) json_detail::write_field(shown, record, field);
+      if (!shown.empty()) out.insert(std::move(shown));
+    }
+  });
+  return out;
+}
+
+/// `fields`: some of its `rendered_fields`.
+nlohmann::json record_as_json(const tracked_table& of, std::string_view bytes, const std::set<std::string>& fields) {
   return message<capnp::AnyPointer>::from_bytes(bytes).read([&](capnp::AnyPointer::Reader any) {
     auto record = any.getAs<capnp::DynamicStruct>(of.schema);
-    std::string shown;
-    write_json(shown, record);
-    auto out = parse_json(shown);
+    auto out = parse_json('{' + joined(fields, ",") + '}');
     if (of.where == table::members || of.where == table::member_groups) // their schemas show it as a list
       out["config"] = to_map(record.get("config").as<capnp::List<schema::KeyValue>>());
     if (of.where == table::sinks) out["secrets"] = to_map(record.as<schema::SinkSpec>().getSecrets());
@@ -81,7 +96,14 @@ field_changes without_secrets(field_changes changes, const secret_names& more = 
 
 class history_writer {
 public:
-  history_writer(const snapshot& records, batch& change) : records_{records}, change_{change} {}
+  history_writer(const snapshot& records, batch& change) : records_{records}, change_{change} {
+    for (size_t i = 0; i < change.events.size(); ++i)
+      change.events[i].read([&](schema::Event::Reader event) {
+        auto source = view(event.getSource());
+        if (!view(event.getAction()).ends_with("-renamed"))
+          events_by_path_.emplace(source.substr(0, source.find("?project=")), i);
+      });
+  }
 
   void run() {
     std::vector<write> forgotten;
@@ -126,12 +148,8 @@ private:
   // The event's project is that of the request, which may inherit the resource from the project default.
   std::optional<size_t> event_about(std::string_view project, std::string_view path) const {
     std::optional<size_t> out;
-    for (size_t i = 0; i < change_.events.size(); ++i)
-      change_.events[i].read([&](schema::Event::Reader event) {
-        auto source = view(event.getSource());
-        if (source.substr(0, source.find("?project=")) != path || view(event.getAction()).ends_with("-renamed")) return;
-        if (!out || (view(event.getProject()) == project && !is_of_project(*out, project))) out = i;
-      });
+    for (auto [at, end] = events_by_path_.equal_range(path); at != end; ++at)
+      if (!out || (is_of_project(at->second, project) && !is_of_project(*out, project))) out = at->second;
     return out;
   }
 
@@ -149,11 +167,13 @@ private:
   void note_record(const tracked_table& of, const std::string& project, std::optional<size_t> event,
                    const std::optional<std::string>& before, const std::optional<std::string>& after) {
     if (!event) return;
-    auto fields = [&](const std::optional<std::string>& bytes) {
-      return bytes ? fields_of(record_as_json(of, *bytes), of.fields + " secrets") : field_values{};
+    auto was = rendered_fields(of, before), is = rendered_fields(of, after);
+    std::erase_if(was, [&](const std::string& field) { return is.erase(field) > 0; }); // most are unchanged
+    auto fields = [&](const std::optional<std::string>& bytes, const std::set<std::string>& rendered) {
+      return bytes ? fields_of(record_as_json(of, *bytes, rendered), of.fields + " secrets") : field_values{};
     };
     bool is_own = of.where == table::own_pools || of.where == table::own_networks;
-    for (auto& one : without_secrets(changes_between(fields(before), fields(after)), secrets_in(project))) {
+    for (auto& one : without_secrets(changes_between(fields(before, was), fields(after, is)), secrets_in(project))) {
       one.is_member_only = is_own;
       if (!is_own || is_member_key(of.where == table::own_pools ? table::pools : table::networks, one.path.back()))
         found_[*event].push_back(std::move(one));
@@ -165,7 +185,8 @@ private:
                           const std::string& before) {
     bool is_profile = path == "/1.0/profiles/default";
     if (of.kind == nullptr || (of.kind->parent.empty() && !is_profile)) return;
-    if (is_profile && fields_of(record_as_json(of, before), "config devices").empty()) return;
+    if (is_profile && fields_of(record_as_json(of, before, rendered_fields(of, before)), "config devices").empty())
+      return;
     auto parent = is_profile ? "/1.0/projects/" + project : path.substr(0, path.rfind('/', path.rfind('/') - 1));
     auto event = event_about(project, parent);
     if (!event || !change_.events[*event].read([](auto e) { return view(e.getAction()).ends_with("-deleted"); }))
@@ -202,6 +223,7 @@ private:
 
   const snapshot& records_;
   batch& change_;
+  std::multimap<std::string, size_t, std::less<>> events_by_path_;
   std::map<size_t, field_changes> found_; // by the event's place in the batch
 };
 

@@ -59,8 +59,8 @@ constexpr peer_input peer_rows[] = {
 
 bool is_on_route(const peer_input& row, const http_request& request) {
   const auto& path = request.segments;
-  if (path.size() != static_cast<size_t>(std::ranges::count(row.pattern, '/')) + 2 ||
-      !has_word(row.methods, request.method))
+  if (!has_word(row.methods, request.method) ||
+      path.size() != static_cast<size_t>(std::ranges::count(row.pattern, '/')) + 2)
     return false;
   return std::ranges::equal(split(row.pattern, '/'), std::span{path}.subspan(1), [](auto wanted, auto& segment) {
     return wanted == "*" || wanted == segment ||
@@ -82,6 +82,12 @@ bool has_value_at(const nlohmann::json& value, std::string_view path, std::strin
   return false;
 }
 
+// Most bodies do not have the name anywhere, and need not be parsed.
+bool may_have_field(std::string_view lower_body, std::string_view path) {
+  return lower_body.find(path.substr(path.rfind('.') + 1)) != lower_body.npos ||
+         lower_body.find("\\u") != lower_body.npos;
+}
+
 } // namespace
 
 std::span<const peer_input> peer_inputs() { return peer_rows; }
@@ -91,6 +97,7 @@ outcome<void> check_peer_inputs(const http_request& request) {
   for (const auto& row : peer_rows) {
     if (row.is != refused || !is_on_route(row, request)) continue;
     auto name = trimmed(row.name, "?:");
+    if (name == row.name && !may_have_field(lower(request.body), name)) continue;
     if (!body && name == row.name)
       body = parse_json_text(request.body).value_or(nlohmann::json{}); // its handler reports an error
     auto text = row.name.starts_with('?') ? request.parameter(name) : request.header(name);

@@ -17,12 +17,12 @@ namespace troupe::lxc {
 namespace {
 
 /// Removes a group and all below it, as far as they are empty of processes.
-void prune(const std::string& path) {
-  if (::rmdir(path.c_str()) == 0 || errno == ENOENT) return;
+bool prune(const std::string& path) {
+  if (::rmdir(path.c_str()) == 0 || errno == ENOENT) return true;
   each_cgroup(path, [](const tree_entry& entry, const std::string&) {
     if (entry.parent >= 0) ::unlinkat(entry.parent, entry.name, AT_REMOVEDIR);
   });
-  ::rmdir(path.c_str());
+  return ::rmdir(path.c_str()) == 0;
 }
 
 void add_processes(const std::string& path, std::set<pid_t>& to) {
@@ -163,11 +163,11 @@ void cgroup_tree::put_aside(const std::vector<pid_t>& processes) {
   }
 }
 
-void cgroup_tree::remove(const std::string& key) const {
-  for (const auto& h : hierarchies_) {
-    prune(h.directory + "/" + payload_cgroup(prefix_, key));
-    prune(h.directory + "/" + monitor_cgroup(prefix_, key));
-  }
+bool cgroup_tree::remove(const std::string& key) const {
+  bool are_gone = true;
+  for (const auto& group : {payload_cgroup(prefix_, key), monitor_cgroup(prefix_, key)})
+    for (const auto& h : hierarchies_) are_gone &= prune(h.directory + "/" + group);
+  return are_gone;
 }
 
 void cgroup_tree::remove_all() const {

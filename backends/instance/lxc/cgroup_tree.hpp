@@ -50,7 +50,8 @@ public:
   /// Moves them to this process's own groups.
   static void put_aside(const std::vector<pid_t>& processes);
   /// Removes the groups of a container that is gone; one that still has processes stays.
-  void remove(const std::string& key) const;
+  /// False: some are left.
+  bool remove(const std::string& key) const;
   /// Removes the daemon's own groups when no container is left.
   void remove_all() const;
 

@@ -105,6 +105,7 @@ std::vector<pid_t> kill_all(const cgroup_tree& groups, const std::string& key, g
 }
 
 std::vector<pid_t> clear_away(const cgroup_tree& groups, const std::string& key, std::chrono::milliseconds patience) {
+  if (groups.remove(key)) return {};
   auto hanging = kill_all(groups, key, group_part::all, patience);
   if (!hanging.empty()) groups.put_aside(hanging);
   groups.remove(key);
