@@ -6,7 +6,7 @@ namespace troupe {
 /// starts.
 void tune_allocator();
 
-/// Gives back what only the start used: freed heap, and the pages of programs and libraries that nobody writes. Those
+/// Gives back what only past work used: freed heap, and the pages of programs and libraries that nobody writes. Those
 /// needed again come back from the page cache one fault at a time. Any thread, at any time.
 void drop_start_pages();
 

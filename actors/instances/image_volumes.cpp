@@ -88,11 +88,22 @@ void image_volumes::copy_from(const snapshot& records, const std::string& projec
   }
 }
 
+outcome<void> image_volumes::check_rights(const principal& who, const std::string& project) const {
+  for (const auto& each : all_) {
+    auto may_view = [&](const std::string& in, const std::string& name) {
+      return name.empty() || who.may("can_view", volume_entity(in, {in, each.pool, name}));
+    };
+    if (!who.may("can_create_storage_volumes", the_project(project)) || !may_view(project, each.name) ||
+        !may_view(each.source_project, each.source))
+      return fail(fault::forbidden, "The image's volume " + each.path +
+                                        " needs a disk device, or the entitlements "
+                                        "can_create_storage_volumes and can_view_storage_volumes");
+  }
+  return {};
+}
+
 outcome<void> image_volumes::create_in(saga& plan, const admitted_instance& it) const {
   for (const auto& each : all_) {
-    if (!plan.head->who.may("can_create_storage_volumes", the_project(it.project.name)))
-      return fail(fault::forbidden, "The image's volume " + each.path +
-                                        " needs a disk device, or the entitlement can_create_storage_volumes");
     auto post = message<schema::VolumesPost>::make([&](schema::VolumesPost::Builder out) {
       out.setName(each.name);
       out.setDescription(each.path + " of instance " + it.wanted().name);

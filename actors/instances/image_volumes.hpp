@@ -12,6 +12,8 @@ public:
   void add_missing(const snapshot& records, const config_map& properties, instance_draft& to);
   /// Gives the copy of an instance its own copies of those volumes, because two applications cannot share their data.
   void copy_from(const snapshot& records, const std::string& project, const device_map& original, instance_draft& to);
+  /// Call it before `admit`, which reports a volume that the caller may not view as missing.
+  outcome<void> check_rights(const principal& who, const std::string& project) const;
   /// Call it after `admitted_instance::bind`.
   outcome<void> create_in(saga& plan, const admitted_instance& it) const;
 

@@ -163,6 +163,7 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
     out.base_image = from->base_image;
     out.from = std::move(*from);
   }
+  TRY(out.volumes.check_rights(head.who, head.project));
   std::erase_if(wanted.config, [](auto& entry) { return entry.second.empty(); }); // this unsets an inherited key
   if (type == "migration") {
     wanted.carried_over = true;

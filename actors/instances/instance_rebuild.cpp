@@ -60,6 +60,7 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
                             me.id()};
       image_volumes volumes;
       volumes.add_missing(records, image->properties, wanted);
+      TRY(volumes.check_rights(request.head->who, me.project));
       auto it = admit(records, request.head->who, std::move(wanted));
       if (!it) return tl::unexpected{it.error()};
       auto pool = text(is.getPool());

@@ -51,8 +51,8 @@ outcome<void> record_image_volumes(const services& with, const std::string& name
   batch change;
   for (auto& volume : pool.volumes)
     if (volume.kind == "images")
-      change.writes.push_back(put(table::image_volumes, name + "/image/" + volume.name,
-                                  image_volume_record(with.db.read(), name, volume.name)));
+      change.writes.push_back(put(table::image_volumes, name + "/image/" + volume.id.name,
+                                  image_volume_record(with.db.read(), name, volume.id.name)));
   return change.writes.empty() ? outcome<void>{} : commit_and_wait(with, change);
 }
 
@@ -140,7 +140,7 @@ takeover_answer compare_pools(const takeover_call& call) {
     for (auto& volume : pool.at("stored").get<foreign_pool>().volumes) {
       std::string name = pool.at("name");
       bool is_there = volume.kind == "images"
-                          ? records.get(table::image_volumes, name + "/image/" + volume.name).has_value()
+                          ? records.get(table::image_volumes, name + "/image/" + volume.id.name).has_value()
                           : recorded.erase(name + '/' + volume.id.kind + '/' + volume.id.name) > 0;
       if (!is_there)
         out["deleted"].push_back(name + '/' + volume.kind + '/' + volume.name + (volume.snapshot.empty() ? "" : "/") +

@@ -72,7 +72,7 @@ outcome<std::vector<foreign_volume>> assign_volumes(json& inventory, const json&
   std::vector<foreign_volume> out;
   for (auto& image : pool.at("images")) {
     std::string name = image.at("name");
-    out.push_back({{"images", name},
+    out.push_back({{"images", image.value("fingerprint", name)},
                    "images",
                    name,
                    "",

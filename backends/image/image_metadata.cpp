@@ -46,6 +46,8 @@ std::string one_line(const json& node, const std::string& name) {
 int64_t seconds(const json& node, const std::string& name) {
   auto text = scalar(node, name);
   auto out = parse_number<int64_t>(text).value_or(-1);
+  // Go's zero time, which Incus writes for an OCI image without a date.
+  if (out == -62135596800) return 0;
   if (out < 0 || out > last_second)
     refuse("\"" + name + "\" in the image's metadata.yaml must be a time in seconds since 1970, not \"" +
            text.substr(0, 100) + '"');

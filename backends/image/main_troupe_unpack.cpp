@@ -114,7 +114,7 @@ outcome<void> walk_layers(const order& what, tree_sink& sink, unpack_rules& name
   layer_rules rules{names, sink};
   for (const auto& layer : what.layers) {
     rules.begin_layer();
-    if (layer.size > 0) TRY(walk_tar(layer, rules, to));
+    if (layer.size > 0) TRY(walk_tar(layer, rules, to, tar_end::unpadded));
   }
   TRY(sink.finish());
   report_skipped(sink, rules.skipped_devices(), to);

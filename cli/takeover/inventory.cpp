@@ -3,6 +3,7 @@
 #include "cli/base/fields.hpp"
 #include "messages/boolean.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/sha256.hpp"
 
 #include <filesystem>
 
@@ -123,6 +124,21 @@ private:
     return {};
   }
 
+  // Incus converts an OCI image to the usual files, but does not name it by their hash.
+  outcome<void> rename_by_hash(json& image) {
+    sha256_sum sum;
+    for (const auto& path : {text_of(image, "path"), text_of(image, "path") + ".rootfs"})
+      if (std::filesystem::exists(path)) TRY(sum.add_file(TRY(open_path(path, O_RDONLY)).get(), path));
+    const auto former = text_of(image, "fingerprint"), hash = sum.hex();
+    if (hash == former) return {};
+    image["fingerprint"] = hash;
+    for (auto& alias : all_["aliases"])
+      if (alias["target"] == former) alias["target"] = hash;
+    if (new_fingerprints_.emplace(former, hash).second)
+      all_["differences"].push_back("Image " + former + ": its fingerprint becomes " + hash);
+    return {};
+  }
+
   outcome<void> read_images(const json& project) {
     if (!has_feature(project, "features.images")) return {};
     for (auto found = TRY(list_in(project["name"], "/1.0/images")); auto& image : found) {
@@ -130,6 +146,8 @@ private:
       if (text_of(image, "path").empty())
         all_["obstacles"].push_back("Image " + text_of(image, "fingerprint") +
                                     ": its file is missing; delete the image");
+      else if (text_of(image["properties"], "type") == "oci")
+        TRY(rename_by_hash(image));
       image["restricted"] = is_true(config_of(project, "restricted"));
       all_["images"].push_back(std::move(image));
     }
@@ -142,6 +160,8 @@ private:
     auto has_name = [&](const json& each) { return each.at("name") == name; };
     if (name.find('/') != name.npos) return {};
     if (type == "image") {
+      if (auto renamed = new_fingerprints_.find(name); renamed != new_fingerprints_.end())
+        volume["fingerprint"] = renamed->second;
       if (std::none_of(pool["images"].begin(), pool["images"].end(), has_name)) pool["images"].push_back(volume);
     } else if (type != "custom") {
       for (auto& instance : all_["instances"])
@@ -205,6 +225,7 @@ private:
   const old_server& from_;
   const server api_;
   json extensions_, all_;
+  std::map<std::string, std::string> new_fingerprints_;
 };
 
 } // namespace

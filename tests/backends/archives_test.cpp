@@ -83,7 +83,7 @@ struct stat look_at(const std::string& path) {
 void run_tar(std::vector<std::string> words, const unique_fd& archive) {
   words.insert(words.begin(),
                {"tar", "-f", "/proc/" + std::to_string(getpid()) + "/fd/" + std::to_string(archive.get())});
-  auto ran = run_program(words);
+  auto ran = troupe::run_program(words);
   INFO((ran ? "" : ran.error().message));
   REQUIRE(ran.has_value());
 }

@@ -66,10 +66,17 @@ class Updates(RegistryTest):
         self.daemon.request("GET", f"{operation}/wait")
         self.assertEqual(self.state(), "1 user: 1 1")
 
+    def test_the_bus_updates_and_reads_the_output(self):
+        self.release(2)
+        self.daemon.troupe("bus", "call", f"instances.get({self.name}).updateImage", "{}", "--wait")
+        self.assertIn("started 2", self.daemon.troupe("bus", "call", f"instances.get({self.name}).output").stdout)
+
     def test_only_applications_are_updated_and_only_to_applications(self):
         image = self.release(2)
         self.assertIn("Only an application", self.refusal("update", self.daemon.launch("system"), image, "--yes"))
         self.assertIn("not that of an application", self.refusal("update", self.name, "busybox", "--yes"))
+        self.daemon.outcome("PATCH", f"/1.0/instances/{self.name}", {"ephemeral": True})
+        self.assertIn("ephemeral", self.refusal("update", self.name, "--yes"))
         self.assertEqual(self.state(), "1 user: 1")
 
     def test_after_a_crash_it_ends_with_a_working_version(self):

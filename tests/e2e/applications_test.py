@@ -117,6 +117,14 @@ class Applications(RegistryTest):
         self.assertEqual(self.sh(self.launch("data", self.with_volume), "ls -A /run/data"), "seed", "a namesake does not get the data")
         self.assertEqual((self.daemon.dir / f"storage-pools/default/custom/default_{volume}/mine").read_text(), "seed")
 
+    def test_any_user_writes_to_a_tmpfs_and_reads_a_new_volume(self):
+        name = self.launch("modes", self.registry.push("modes", Volumes={"/new/deep": {}}))
+        self.daemon.lxc("config", "device", "add", name, "scratch", "disk", "source=tmpfs:", "path=/scratch")
+        self.daemon.turn("restart", name, force=True)
+        self.assertEqual(self.sh(name, "stat -c %a /scratch /dev/shm /new/deep").split(), ["1777", "1777", "755"])
+        self.daemon.lxc("config", "device", "set", name, "scratch", "path=/dev/.troupe")
+        self.assertIn("cannot have a disk at", self.refusal("restart", "-f", name))
+
     def test_an_interrupted_filling_of_a_volume_is_completed(self):
         name = self.launch("filled", self.with_volume)
         for left, wanted in (("rm seed; mkdir -p .troupe-copying/half", "seed"), ("mkdir -p .troupe-copied/rest", "rest\nseed")):

@@ -42,7 +42,7 @@ class Stack(RegistryTest):
         troupe("backup-job", "run", "nightly", timeout=600)
         sql("drop table orders")
         troupe("stop", db)
-        troupe("backup", "restore", "nightly", db, "--in-place", "--with-volumes", "--yes", timeout=600)
+        troupe("backup", "restore", "nightly", db, "--in-place", "--with-volumes", timeout=600)
         troupe("start", db)
         self.assertEqual(sql(total), "1000|500500")
         self.assertEqual(troupe("apply", "diff", "-f", file, "--exit-code").returncode, 0)

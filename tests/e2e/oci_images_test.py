@@ -5,14 +5,13 @@ import http.server
 import json
 import os
 import pathlib
-import shutil
 import ssl
 import threading
 import unittest
 import urllib.parse
 
 from identities import Identity, free_port
-from oci_registry import ARCHITECTURE, PASSWORD, SERVE, USER, RegistryTest, hardlink, layer, symlink
+from oci_registry import ARCHITECTURE, PASSWORD, SERVE, USER, RegistryTest, hardlink, has_incus_with_oci, layer, symlink
 from troupe_e2e import run
 
 
@@ -49,7 +48,7 @@ class Images(RegistryTest):
                        "t/real/": "", "t/link": symlink("real"), "t/first": "old", "t/second": hardlink("t/first"), "t/again": "old"})
         upper = layer({"t/.wh.gone": "", "t/.wh.never": "", "t/opaque/sub/early": "", "t/opaque/.wh..wh..opq": "", "t/opaque/late": "", "t/to-file": "",
                        "t/to-directory/": "", "t/link/through": "", "t/first": "new", "t/again": "new", "t/.wh.again": ""})
-        name = self.launch("layers", self.registry.push("layers", lower, layer({}), upper))
+        name = self.launch("layers", self.registry.push("layers", lower.rstrip(b"\0"), layer({}), upper))
         self.assertEqual(self.sh(name, "cd /t; find * -type f | sort").split(),
                          ["again", "first", "gone.txt", "opaque/late", "opaque/sub/early", "real/through", "second", "to-file"])
         self.assertEqual(self.sh(name, "cd /t; cat first second again; test -d to-directory -a ! -e gone"), "newoldnew")
@@ -148,7 +147,7 @@ class Images(RegistryTest):
         self.registry.put_manifest("bare", self.registry.upload("bare", [only], config))
         self.await_health(self.launch("bare", self.registry.image("bare")), "healthy")
 
-    @unittest.skipUnless(shutil.which("incus"), "needs incus-client")
+    @unittest.skipUnless(has_incus_with_oci(), "needs the client of Incus 6.3 or later")
     def test_the_client_of_incus_launches_one(self):
         self.registry.push("stock:1", script=f"echo for incus; {SERVE}")
         env = {**self.daemon.env, **self.registry.env, "INCUS_SOCKET": str(self.daemon.dir / "unix.socket"), "INCUS_CONF": str(self.daemon.home / "incus")}

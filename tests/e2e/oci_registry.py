@@ -24,6 +24,11 @@ DOCKER = {"manifest": "application/vnd.docker.distribution.manifest.v2+json", "c
 SERVE = "trap exit TERM; while :; do sleep 1000 & wait; done"
 
 
+def has_incus_with_oci():
+    """Debian 12 and 13 have Incus 6.0, which knows no registries."""
+    return bool(shutil.which("incus")) and [int(part) for part in run("incus", "--version").stdout.split(".")[:2]] >= [6, 3]
+
+
 def digest_of(data):
     return "sha256:" + hashlib.sha256(data).hexdigest()
 
@@ -130,6 +135,14 @@ class Registry:
 
     def blob_file(self, digest):
         return self.home / f"data/docker/registry/v2/blobs/sha256/{digest[7:9]}/{digest[7:]}/data"
+
+
+def import_application(daemon, alias, **config):
+    """For a daemon in a network namespace of its own, which reaches no registry. `config` is that of Registry.push."""
+    with contextlib.closing(Registry()) as registry:
+        registry.push(alias, **config)
+        run("skopeo", "copy", "--src-tls-verify=false", f"docker://{registry.host}/{alias}", f"docker-archive:{registry.home}/saved.tar")
+        daemon.troupe("image", "import", registry.home / "saved.tar", "--alias", alias)
 
 
 class RegistryTest(DaemonTest):

@@ -10,6 +10,7 @@ import unittest
 import devices_test
 from network_e2e import OUTSIDE, SILENCE_SECONDS, Guest, Responder
 from network_peers import ASN, PEER_ASN, PEER_SETTINGS, ZONE_PORT, bgp_peer, resolve, secondary_server
+from oci_registry import SERVE, import_application
 from ovn_e2e import GATEWAY, GATEWAY6, WAIT_SECONDS, OvnTest
 from ovn_servers import IN_KERNEL
 from troupe_e2e import eventually, require
@@ -40,6 +41,16 @@ class NetworksTest(OvnTest):
 
     def serve(self, guest, name, *ports):
         return self.enterContext(Responder(guest, name, *(ports or [80])))
+
+    def test_an_application_has_its_address_and_names_when_it_starts(self):
+        tenant = self.tenant()
+        tenant.network("net")
+        peer = tenant.launch("peer", "net", "m1")
+        import_application(tenant.daemon, "app", script=f"ping -c1 -W9 {peer.name}; echo MTU $(cat /sys/class/net/eth0/mtu); {SERVE}")
+        body = tenant.instance("app", "net", start=True, source={"type": "image", "alias": "app"})
+        tenant.must("POST", "/1.0/instances?target=m2", body)
+        output = eventually(lambda: "MTU 1442" in (text := tenant.troupe("logs", body["name"]).stdout) and text, "its output")
+        self.assertIn(f"bytes from {peer.address}", output)
 
     def test_instances_on_three_members_reach_each_other_and_the_outside(self):
         tenant = self.tenant()

@@ -17,6 +17,7 @@ FOR_TESTS = ("python3 openssl lxd-client qemu-system-x86 qemu-utils ovmf swtpm n
              "iputils-ping uidmap rsync ca-certificates").split()
 FOR_STORAGE = "lvm2 thin-provisioning-tools btrfs-progs lxd acl attr libcap2-bin openssh-client strace sanoid".split()
 FOR_VARIANTS = {"firewalls": "ufw firewalld systemd-resolved libnss-resolve".split(),
+                "applications": "lvm2 thin-provisioning-tools docker-registry skopeo".split(),
                 "cloud": ["ethtool"],
                 "lvm": ["lvm2", "thin-provisioning-tools"],
                 "ovn": "openvswitch-switch ovn-central ovn-host ethtool ldnsutils".split(),

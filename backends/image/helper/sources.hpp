@@ -45,7 +45,8 @@ private:
 
 /// `marked`: the archive must end with its blocks of zeros. Nothing else shows that a plain tar was cut between
 /// entries.
-enum class tar_end { any, marked };
+/// `unpadded`: its last block may be short, as in the layers that umoci writes.
+enum class tar_end { any, marked, unpadded };
 
 /// Both walk an archive entry by entry.
 outcome<void> walk_tar(const archive_file& from, entry_judge& judge, report& to, tar_end end = tar_end::any);

@@ -13,6 +13,8 @@ namespace {
 
 struct tar_input {
   archive_stream stream;
+  bool pads = false;
+  uint64_t size = 0;                   // so far
   std::exception_ptr thrown = nullptr; // it must not pass through the library
   omissions partial_acls = {};
 };
@@ -22,6 +24,9 @@ la_ssize_t read_block(archive* from, void* state, const void** out) {
   try {
     auto bytes = in.stream.next();
     if (bytes) {
+      static constexpr char zeros[512] = {};
+      if (bytes->empty() && in.pads) bytes = std::string_view{zeros, -in.size % sizeof zeros};
+      in.size += bytes->size();
       *out = bytes->data();
       return static_cast<la_ssize_t>(bytes->size());
     }
@@ -159,7 +164,7 @@ outcome<std::optional<entry_judge::verdict>> image_judge::judge(const archive_en
 }
 
 outcome<void> walk_tar(const archive_file& file, entry_judge& judge, report& to, tar_end end) {
-  tar_input in{{file, to}};
+  tar_input in{{file, to}, end == tar_end::unpadded};
   auto walked = walk_entries(in, judge, end);
   if (in.thrown) std::rethrow_exception(in.thrown);
   to.skipped("grants in ACLs that have a name but no ID; create the archive with tar --xattrs", in.partial_acls);

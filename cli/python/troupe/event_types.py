@@ -166,6 +166,8 @@ InstanceFileRetrieved = TypedDict("InstanceFileRetrieved", {"action": Literal["i
 InstanceHealedContext = TypedDict("InstanceHealedContext", {"from": str, "to": str}, total=False)
 InstanceHealed = TypedDict("InstanceHealed", {"action": Literal["instance-healed"], "source": str, "context": InstanceHealedContext})
 InstanceHealthy = TypedDict("InstanceHealthy", {"action": Literal["instance-healthy"], "source": str, "context": NoContext})
+InstanceImageUpdatedContext = TypedDict("InstanceImageUpdatedContext", {"from": str, "snapshot": str, "to": str}, total=False)
+InstanceImageUpdated = TypedDict("InstanceImageUpdated", {"action": Literal["instance-image-updated"], "source": str, "context": InstanceImageUpdatedContext})
 InstanceLogDeleted = TypedDict("InstanceLogDeleted", {"action": Literal["instance-log-deleted"], "source": str, "context": NoContext})
 InstanceLogRetrieved = TypedDict("InstanceLogRetrieved", {"action": Literal["instance-log-retrieved"], "source": str, "context": NoContext})
 InstanceMetadataRetrieved = TypedDict("InstanceMetadataRetrieved", {"action": Literal["instance-metadata-retrieved"], "source": str, "context": NoContext})
@@ -218,6 +220,8 @@ InstanceStopped = TypedDict("InstanceStopped", {"action": Literal["instance-stop
 InstanceUefiVarsUpdated = TypedDict("InstanceUefiVarsUpdated", {"action": Literal["instance-uefi-vars-updated"], "source": str, "context": NoContext})
 InstanceUnhealthyContext = TypedDict("InstanceUnhealthyContext", {"reason": str}, total=False)
 InstanceUnhealthy = TypedDict("InstanceUnhealthy", {"action": Literal["instance-unhealthy"], "source": str, "context": InstanceUnhealthyContext})
+InstanceUpdateRolledBackContext = TypedDict("InstanceUpdateRolledBackContext", {"from": str, "reason": str, "snapshot": str, "to": str}, total=False)
+InstanceUpdateRolledBack = TypedDict("InstanceUpdateRolledBack", {"action": Literal["instance-update-rolled-back"], "source": str, "context": InstanceUpdateRolledBackContext})
 InstanceUpdatedContext = TypedDict("InstanceUpdatedContext", {"refreshed_from": str, "storage-pool": str}, total=False)
 InstanceUpdated = TypedDict("InstanceUpdated", {"action": Literal["instance-updated"], "source": str, "context": InstanceUpdatedContext})
 NetworkAclCreated = TypedDict("NetworkAclCreated", {"action": Literal["network-acl-created"], "source": str, "context": NoContext})
@@ -329,6 +333,12 @@ StorageVolumeCreated = TypedDict("StorageVolumeCreated", {"action": Literal["sto
 StorageVolumeDeletedContext = TypedDict("StorageVolumeDeletedContext", {"type": str}, total=False)
 StorageVolumeDeleted = TypedDict("StorageVolumeDeleted", {"action": Literal["storage-volume-deleted"], "source": str, "context": StorageVolumeDeletedContext})
 StorageVolumeExported = TypedDict("StorageVolumeExported", {"action": Literal["storage-volume-exported"], "source": str, "context": NoContext})
+StorageVolumeFileDeletedContext = TypedDict("StorageVolumeFileDeletedContext", {"path": str}, total=False)
+StorageVolumeFileDeleted = TypedDict("StorageVolumeFileDeleted", {"action": Literal["storage-volume-file-deleted"], "source": str, "context": StorageVolumeFileDeletedContext})
+StorageVolumeFilePushedContext = TypedDict("StorageVolumeFilePushedContext", {"path": str}, total=False)
+StorageVolumeFilePushed = TypedDict("StorageVolumeFilePushed", {"action": Literal["storage-volume-file-pushed"], "source": str, "context": StorageVolumeFilePushedContext})
+StorageVolumeFileRetrievedContext = TypedDict("StorageVolumeFileRetrievedContext", {"path": str}, total=False)
+StorageVolumeFileRetrieved = TypedDict("StorageVolumeFileRetrieved", {"action": Literal["storage-volume-file-retrieved"], "source": str, "context": StorageVolumeFileRetrievedContext})
 StorageVolumeRenamedContext = TypedDict("StorageVolumeRenamedContext", {"old_name": str, "type": str}, total=False)
 StorageVolumeRenamed = TypedDict("StorageVolumeRenamed", {"action": Literal["storage-volume-renamed"], "source": str, "context": StorageVolumeRenamedContext})
 StorageVolumeRestoredContext = TypedDict("StorageVolumeRestoredContext", {"snapshot": str, "trash": str, "type": str}, total=False)
@@ -374,26 +384,27 @@ Lifecycle = Union[
     InstanceAgentStarted, InstanceAgentStopped, InstanceBackupCreated, InstanceBackupDeleted, InstanceBackupRenamed, InstanceBackupRetrieved,
     InstanceBackupStored, InstanceConsole, InstanceConsoleReset, InstanceConsoleRetrieved, InstanceCrashed, InstanceCreated, InstanceDeleted,
     InstanceDeletionForced, InstanceDevicePlugged, InstanceDeviceUnplugged, InstanceExec, InstanceExported, InstanceFileDeleted,
-    InstanceFilePushed, InstanceFileRetrieved, InstanceHealed, InstanceHealthy, InstanceLogDeleted, InstanceLogRetrieved,
+    InstanceFilePushed, InstanceFileRetrieved, InstanceHealed, InstanceHealthy, InstanceImageUpdated, InstanceLogDeleted, InstanceLogRetrieved,
     InstanceMetadataRetrieved, InstanceMetadataTemplateCreated, InstanceMetadataTemplateDeleted, InstanceMetadataTemplateRetrieved,
     InstanceMetadataUpdated, InstanceMigrated, InstanceNetworkRepaired, InstanceOomKilled, InstancePanicked, InstancePaused, InstanceReady,
     InstanceRebalancing, InstanceRebuilt, InstanceRenamed, InstanceRestartRequired, InstanceRestartUnneeded, InstanceRestarted,
     InstanceRestored, InstanceResumed, InstanceShutdown, InstanceSnapshotCreated, InstanceSnapshotDeleted, InstanceSnapshotRenamed,
     InstanceSnapshotUpdated, InstanceStartFailed, InstanceStarted, InstanceStarting, InstanceStateChanged, InstanceStopped,
-    InstanceUefiVarsUpdated, InstanceUnhealthy, InstanceUpdated, NetworkAclCreated, NetworkAclDeleted, NetworkAclHit, NetworkAclRenamed,
-    NetworkAclUpdated, NetworkAddressSetCreated, NetworkAddressSetDeleted, NetworkAddressSetRenamed, NetworkAddressSetUpdated, NetworkCreated,
-    NetworkDeleted, NetworkForwardCreated, NetworkForwardDeleted, NetworkForwardUpdated, NetworkGatewayChanged,
-    NetworkLoadBalancerBackendOffline, NetworkLoadBalancerBackendOnline, NetworkLoadBalancerCreated, NetworkLoadBalancerDeleted,
-    NetworkLoadBalancerUpdated, NetworkPeerCreated, NetworkPeerDeleted, NetworkPeerUpdated, NetworkRenamed, NetworkRepaired, NetworkUpdated,
-    NetworkZoneCreated, NetworkZoneDeleted, NetworkZoneRecordCreated, NetworkZoneRecordDeleted, NetworkZoneRecordUpdated, NetworkZoneUpdated,
-    PlacementGroupCreated, PlacementGroupDeleted, PlacementGroupRenamed, PlacementGroupUpdated, ProfileCreated, ProfileDeleted, ProfileRenamed,
-    ProfileUpdated, ProjectCreated, ProjectDeleted, ProjectDeletionForced, ProjectRenamed, ProjectUpdated, ReplicationJobCreated,
-    ReplicationJobDeleted, ReplicationJobFailed, ReplicationJobSucceeded, ReplicationJobUpdated, ServerCertificateUpdated, SinkCreated,
-    SinkDeadLettersDeleted, SinkDeadLettersResent, SinkDeleted, SinkTested, SinkUpdated, StorageBucketCreated, StorageBucketDeleted,
-    StorageBucketKeyCreated, StorageBucketKeyDeleted, StorageBucketKeyUpdated, StorageBucketUpdated, StoragePoolAvailable, StoragePoolCreated,
-    StoragePoolDeleted, StoragePoolFull, StoragePoolGrown, StoragePoolReadOnly, StoragePoolRepaired, StoragePoolUnavailable, StoragePoolUpdated,
-    StorageVolumeBackupCreated, StorageVolumeBackupDeleted, StorageVolumeBackupRenamed, StorageVolumeBackupRetrieved, StorageVolumeBackupStored,
-    StorageVolumeCreated, StorageVolumeDeleted, StorageVolumeExported, StorageVolumeRenamed, StorageVolumeRestored,
+    InstanceUefiVarsUpdated, InstanceUnhealthy, InstanceUpdateRolledBack, InstanceUpdated, NetworkAclCreated, NetworkAclDeleted, NetworkAclHit,
+    NetworkAclRenamed, NetworkAclUpdated, NetworkAddressSetCreated, NetworkAddressSetDeleted, NetworkAddressSetRenamed,
+    NetworkAddressSetUpdated, NetworkCreated, NetworkDeleted, NetworkForwardCreated, NetworkForwardDeleted, NetworkForwardUpdated,
+    NetworkGatewayChanged, NetworkLoadBalancerBackendOffline, NetworkLoadBalancerBackendOnline, NetworkLoadBalancerCreated,
+    NetworkLoadBalancerDeleted, NetworkLoadBalancerUpdated, NetworkPeerCreated, NetworkPeerDeleted, NetworkPeerUpdated, NetworkRenamed,
+    NetworkRepaired, NetworkUpdated, NetworkZoneCreated, NetworkZoneDeleted, NetworkZoneRecordCreated, NetworkZoneRecordDeleted,
+    NetworkZoneRecordUpdated, NetworkZoneUpdated, PlacementGroupCreated, PlacementGroupDeleted, PlacementGroupRenamed, PlacementGroupUpdated,
+    ProfileCreated, ProfileDeleted, ProfileRenamed, ProfileUpdated, ProjectCreated, ProjectDeleted, ProjectDeletionForced, ProjectRenamed,
+    ProjectUpdated, ReplicationJobCreated, ReplicationJobDeleted, ReplicationJobFailed, ReplicationJobSucceeded, ReplicationJobUpdated,
+    ServerCertificateUpdated, SinkCreated, SinkDeadLettersDeleted, SinkDeadLettersResent, SinkDeleted, SinkTested, SinkUpdated,
+    StorageBucketCreated, StorageBucketDeleted, StorageBucketKeyCreated, StorageBucketKeyDeleted, StorageBucketKeyUpdated, StorageBucketUpdated,
+    StoragePoolAvailable, StoragePoolCreated, StoragePoolDeleted, StoragePoolFull, StoragePoolGrown, StoragePoolReadOnly, StoragePoolRepaired,
+    StoragePoolUnavailable, StoragePoolUpdated, StorageVolumeBackupCreated, StorageVolumeBackupDeleted, StorageVolumeBackupRenamed,
+    StorageVolumeBackupRetrieved, StorageVolumeBackupStored, StorageVolumeCreated, StorageVolumeDeleted, StorageVolumeExported,
+    StorageVolumeFileDeleted, StorageVolumeFilePushed, StorageVolumeFileRetrieved, StorageVolumeRenamed, StorageVolumeRestored,
     StorageVolumeSnapshotCreated, StorageVolumeSnapshotDeleted, StorageVolumeSnapshotRenamed, StorageVolumeSnapshotUpdated,
     StorageVolumeUpdated, TrashEntryCreated, TrashEntryDeleted, TrashEntryRestored, WarningAcknowledged, WarningDeleted, WarningRaised,
     WarningReset, WarningResolved

@@ -12,7 +12,6 @@
 #include <poll.h>
 #include <random>
 #include <sys/ioctl.h>
-#include <thread>
 
 namespace troupe::launch {
 namespace {
@@ -115,6 +114,7 @@ outcome<dhcp_reply> dhcp_client::acquire(std::chrono::seconds patience) {
   if (lease_.address != 0 && clock::now() > expires_at_) TRY(configure(lease_ = {}));
   ask_for(lease_.address, 0);
   auto pause = 25ms;
+  int refusals = 0;
   for (auto deadline = clock::now() + patience; clock::now() < deadline; pause = std::min(2 * pause, 2000ms)) {
     auto reply = ask(pause);
     if (!reply) continue;
@@ -124,7 +124,7 @@ outcome<dhcp_reply> dhcp_client::acquire(std::chrono::seconds patience) {
       return lease_ = *reply;
     }
     reply->type == dhcp_type::offer ? ask_for(reply->address, reply->server) : ask_for(0, 0);
-    if (query_.wanted == 0) std::this_thread::sleep_for(pause);
+    if (query_.wanted == 0 && ++refusals == 5) break;
   }
   return fail(fault::timed_out, "No DHCP server gives an address to " + nic_);
 }

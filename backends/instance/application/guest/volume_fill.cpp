@@ -30,12 +30,14 @@ outcome<void> copy_from_image(const fs::path& volume, int directory) {
   const auto source = image_path / volume.relative_path();
   struct stat own {
   }, wanted{};
-  if (fstat(directory, &own) != 0 || lstat(source.c_str(), &wanted) != 0 || !S_ISDIR(wanted.st_mode)) return {};
+  if (fstat(directory, &own) != 0) return fail_errno(errno, "Cannot read the volume at " + volume.string());
+  const bool has_files = lstat(source.c_str(), &wanted) == 0 && S_ISDIR(wanted.st_mode) && !fs::is_empty(source);
+  if (!S_ISDIR(wanted.st_mode) || (wanted.st_mode & 07777) == 0711) wanted.st_mode = 0755; // it is only a mount point
   const bool has_owner = own.st_uid != 0 || own.st_gid != 0;
   if (!has_owner &&
       (fchown(directory, wanted.st_uid, wanted.st_gid) != 0 || fchmod(directory, wanted.st_mode & 07777) != 0))
     return fail_errno(errno, "Cannot set the owner of the volume at " + volume.string());
-  if (fs::is_empty(source)) return {};
+  if (!has_files) return {};
   TRY(copy_tree(source, volume / partial_copy));
   if (syncfs(directory) != 0) return fail_errno(errno, "Cannot write the volume at " + volume.string());
   fs::rename(volume / partial_copy, volume / complete_copy);

@@ -225,6 +225,9 @@ outcome<std::vector<std::string>> stage_devices(const std::string& stage, const 
   for (auto mount : request.getMounts()) {
     auto tree = open_mount(mount, ids);
     if (!tree) return tl::unexpected{tree.error()};
+    if (request.getIsApplication() && mount.getSource().size() == 0 && !mount.getReadonly() &&
+        ::fchmodat(tree->mount.get(), ".", 01777, 0) != 0)
+      return fail_errno(errno, "Cannot open a tmpfs to all users");
     auto done =
         place(*tree, request.getIsApplication() ? without_links(root, text(mount.getPath())) : text(mount.getPath()),
               mount.getRecursive(), mount.getReadonly());

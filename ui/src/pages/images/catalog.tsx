@@ -12,6 +12,15 @@ import { typeText } from "../instances/facts";
 
 const lastServer = saved<string>("image-server", imageServers[0]?.url ?? "");
 const another = "another";
+const registry = "registry";
+
+/** A reference as Docker reads it. A registry has no list of its images. */
+function registryImage(reference: string) {
+  const [, host = "docker.io", name] = /^(?:([^/]*[.:][^/]*|localhost)\/)?(.+)$/.exec(reference.trim()) ?? [];
+  if (!name) return undefined;
+  const entry: CatalogEntry = { aliases: [name], fingerprint: "", type: "container", size: 0, properties: {} };
+  return { server: `https://${host}`, protocol: "oci", entry };
+}
 
 const pickable = (entry: CatalogEntry) => ({
   key: entry.fingerprint,
@@ -27,12 +36,14 @@ export function useCatalog(project: string, wanted: boolean) {
     useSignal(isKnown ? "" : lastServer.peek()),
   ];
   const [asked, kind, fingerprint] = [useSignal(typed.value), useSignal("simplestreams"), useSignal("")];
-  const [server, protocol] = known.value === another ? [asked.value, kind.value] : [known.value, "simplestreams"];
+  const [reference, isRegistry] = [useSignal(""), known.value === registry];
+  const [server, protocol] =
+    known.value === another ? [asked.value, kind.value] : [isRegistry ? "" : known.value, "simplestreams"];
   const catalog = useLive<CatalogEntry[]>(
     wanted && server ? withQuery("/1.0/image-catalog", { server, protocol, project }) : undefined,
     () => false,
   );
-  if (catalog.data) lastServer.value = server;
+  if (catalog.data && server) lastServer.value = server;
   const entry = catalog.data?.find((one) => one.fingerprint === fingerprint.value);
   const ask = () => {
     asked.value = typed.value
@@ -48,6 +59,7 @@ export function useCatalog(project: string, wanted: boolean) {
         of={known}
         options={[
           ...imageServers.map(({ url, remote, title }): [string, string] => [url, `${title} (${remote}:)`]),
+          [registry, "OCI registry (docker:)"],
           [another, "Another server"],
         ]}
       />
@@ -60,6 +72,7 @@ export function useCatalog(project: string, wanted: boolean) {
           </button>
         </div>
       )}
+      {isRegistry && <TextField label="Image reference" of={reference} placeholder="nginx:latest" />}
       {server && (
         <Loaded from={catalog}>
           {(all) => (
@@ -69,5 +82,5 @@ export function useCatalog(project: string, wanted: boolean) {
       )}
     </>
   );
-  return { fields, chosen: entry && { server, protocol, entry } };
+  return { fields, chosen: isRegistry ? registryImage(reference.value) : entry && { server, protocol, entry } };
 }

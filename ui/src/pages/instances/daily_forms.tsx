@@ -122,10 +122,12 @@ const PortForm: Form = ({ of }) => {
     const [from, to] = [outer.value.trim(), inner.value.trim() || outer.value.trim()];
     if (!from) return "Enter the port of the host.";
     const at = host.value.trim().replace(/^[^[].*:.*/, "[$&]");
+    // Many OCI images trust connections from loopback without a password.
+    const inside = now.config["volatile.container.oci"] === "true" ? "0.0.0.0" : "127.0.0.1";
     const proxy = {
       type: "proxy",
       listen: `${protocol.value}:${at}:${from}`,
-      connect: `${protocol.value}:127.0.0.1:${to}`,
+      connect: `${protocol.value}:${inside}:${to}`,
     };
     const name = freeName("port", now.expanded_devices);
     const outcome = `Whoever reaches ${at === "0.0.0.0" ? "the host" : at} at port ${from} reaches ${now.name} at port ${to}.`;
