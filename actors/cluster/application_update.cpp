@@ -14,7 +14,8 @@
 
 namespace troupe {
 
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(update_plan, project, name, id, from, to, snapshot, was_running, timeout)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(update_plan, project, name, id, from, to, snapshot, was_running, timeout,
+                                   other_disks, to_trash, origin)
 
 namespace {
 
@@ -24,6 +25,7 @@ public:
 
   outcome<void> run(const envelope<schema::RebuildInstance>& rebuild, const std::optional<saga_step>& fetch) {
     const auto caller = bound_header(rebuild.head->who);
+    if (plan_.from == plan_.to) return record_origin();
     if (fetch) TRY(job_.step({"download", "Download the image"}, [&] { return download(*fetch, rebuild.head->who); }));
     if (job_.is_cancelled()) return job_cancelled();
     auto switched = replace_root({rebuild.body, caller});
@@ -31,6 +33,7 @@ public:
   }
 
   outcome<void> resume() {
+    if (plan_.from == plan_.to) return record_origin();
     return present_image() == plan_.to ? check_or_roll_back() : give_up(job_interrupted().value());
   }
 
@@ -71,6 +74,14 @@ private:
     return config_in(own_instance(job_.records(), key_).value_or(spec_record{}))["volatile.base_image"];
   }
 
+  outcome<void> record_origin() {
+    auto patch = message<schema::UpdateInstance>::make([&](schema::UpdateInstance::Builder put) {
+      put.setGiven({"config"});
+      fill(put.initConfig(count(plan_.origin)), plan_.origin);
+    });
+    return plan_.origin.empty() ? outcome<void>{} : request<schema::UpdateInstance>({patch, own_});
+  }
+
   outcome<void> download(const saga_step& fetch, const principal& who) {
     auto copy = image_saga(job_.head_as(who, plan_.project), "image.copy", "Copying image", plan_.to);
     copy->before.push_back(fetch);
@@ -106,8 +117,8 @@ private:
     const bool has_probe = !health().empty();
     const auto seconds = plan_.timeout > 0 ? plan_.timeout : has_probe ? seconds_with_probe : seconds_without_probe;
     auto has_ended = [&] { return boot == 0 || booted_at() != boot; };
-    TRY(job_.await_records(std::chrono::seconds{seconds},
-                           [&] { return has_ended() || (has_probe && health() != "starting"); }));
+    auto is_decided = [&] { return health() == "healthy" || (health() == "unhealthy" && plan_.timeout == 0); };
+    TRY(job_.await_records(std::chrono::seconds{seconds}, [&] { return has_ended() || is_decided(); }));
     if (has_ended()) return fail(fault::backend_failed, "The application " + last_exit());
     if (!has_probe || health() == "healthy") return {};
     return fail(fault::backend_failed,
@@ -125,7 +136,7 @@ private:
   // Clients may have written to the new version, so what the restore overwrites goes to the trash.
   outcome<void> roll_back(const error& why) {
     auto keeping = bound_header(job_.head->who);
-    keeping->to_trash = true;
+    keeping->to_trash = plan_.to_trash;
     auto restore = message<schema::UpdateInstance>::make([&](schema::UpdateInstance::Builder put) {
       put.setRestore(plan_.snapshot);
       put.setRestoreDiskVolumesMode("all-exclusive");
@@ -144,9 +155,11 @@ private:
     if (passed) return announce("instance-image-updated");
     if (auto back = roll_back(passed.error()); !back)
       return fail(back.error().code, passed.error().message + ". The rollback to snapshot " + plan_.snapshot +
-                                         " has failed too: " + back.error().message);
-    return give_up(
-        {passed.error().code, passed.error().message + ". The update was rolled back to snapshot " + plan_.snapshot});
+                                         " has failed too: " + back.error().message +
+                                         ". Restore that snapshot with its volumes");
+    auto except = plan_.other_disks.empty() ? "" : ", except for the disks " + plan_.other_disks;
+    return give_up({passed.error().code,
+                    passed.error().message + ". The update was rolled back to snapshot " + plan_.snapshot + except});
   }
 
   outcome<void> give_up(error why) {
@@ -168,12 +181,12 @@ std::string metadata_of(const update_plan& plan) { return dump_json(plan); }
 outcome<void> run_application_update(job_context& job, const update_plan& plan,
                                      const envelope<schema::RebuildInstance>& rebuild,
                                      const std::optional<saga_step>& fetch) {
-  return plan.from == plan.to ? outcome<void>{} : application_updater{job, plan}.run(rebuild, fetch);
+  return application_updater{job, plan}.run(rebuild, fetch);
 }
 
 outcome<void> resume_application_update(job_context& job) {
   auto plan = job.operation().read([](auto op) { return parse_json(view(op.getMetadata())); }).get<update_plan>();
-  return plan.from == plan.to ? outcome<void>{} : application_updater{job, plan}.resume();
+  return application_updater{job, plan}.resume();
 }
 
 } // namespace troupe

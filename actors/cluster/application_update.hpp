@@ -27,7 +27,11 @@ struct update_plan {
   std::string snapshot;
   bool was_running = false;
   uint32_t timeout = 0;
+  std::string other_disks = {}; // that a rollback does not restore
+  bool to_trash = false;        // whether a rollback keeps what it overwrites
+  config_map origin = {};       // the keys to change, if only the image's tag or registry is new
 };
+
 std::string metadata_of(const update_plan& plan);
 
 /// Runs it with the caller's permissions. The rollback needs none.

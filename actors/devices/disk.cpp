@@ -32,6 +32,9 @@ constexpr config_key disk_options[] = {
     {"boot.priority", forms::whole, "", "VMs: the disk with the highest priority boots first"},
     {"ceph.cluster_name", ceph_name, "ceph", "The cluster of a Ceph source, whose settings are in /etc/ceph/NAME.conf"},
     {"ceph.user_name", ceph_name, "admin", "The user for a Ceph source, without \"client.\""},
+    {"exclusive", forms::boolean, "false",
+     "Of the instances that attach a custom volume with this option, only one runs at a time. A copy of the instance gets its own copy of the volume",
+     {.when = applies::in_place}},
     {"initial.copy", forms::boolean, "false",
      "Application containers: fill an empty volume with the image's files at this path", {.when = applies::in_place}},
     {"initial.gid", forms::owner_id, "0", "Group of the directories that are created for a source VOLUME/PATH",
@@ -96,7 +99,7 @@ std::string path_in_volume(const device_ref& it) { return it.has("pool") ? disk_
 outcome<void> check_initial_options(const device_ref& it) {
   bool root = it.get("path") == "/";
   if (root || !it.has("pool") || !it.has("path"))
-    TRY(it.forbid({"initial.copy"}, "is for a custom volume with a \"path\""));
+    TRY(it.forbid({"initial.copy", "exclusive"}, "is for a custom volume with a \"path\""));
   if (path_in_volume(it).empty())
     TRY(it.forbid({"initial.uid", "initial.gid", "initial.mode"}, "is for a source VOLUME/PATH"));
   for (const auto& [option, value] : it.config)

@@ -37,7 +37,7 @@ void restart_after_pause(const instance_ptr& me, std::optional<unsigned> retries
   }
   me->awaits_restart = true;
   set_gone_down(me, true);
-  store_conditions(me);
+  record_state(me, me->status.read([](auto s) { return text(s.getReason()); }));
   send_later(me->self, std::min(100ms * (1 << std::min(me->quick_exits++, 10U)), 60'000ms),
              resume{[me, life = me->life] {
                if (life == me->life && me->awaits_restart && is_true(get(expanded_config_of(*me), "boot.autorestart")))

@@ -1,7 +1,9 @@
 #include "actors/instances/image_volumes.hpp"
 
 #include "actors/config/device_options.hpp"
+#include "actors/instances/exclusive_disks.hpp"
 #include "actors/records/volume_records.hpp"
+#include "actors/storage/volume_snapshots.hpp"
 #include "actors/storage/volumes.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/shell_words.hpp"
@@ -37,6 +39,14 @@ bool has_disk_for(const device_map& devices, const std::string& path) {
   });
 }
 
+/// "/NAME" of the volume's snapshot that was taken with one of its instance. Empty: there is none.
+std::string snapshot_taken_at(const snapshot& records, const volume_place& of, int64_t time) {
+  for (const auto& each : snapshots_of(records, of))
+    if (each.read([](auto s) { return s.getCreatedAt(); }) == time)
+      return '/' + each.read([](auto s) { return text(s.getName()); });
+  return "";
+}
+
 template <class Items>
 void append_all(Items& to, const Items& more) {
   to.insert(to.end(), more.begin(), more.end());
@@ -46,7 +56,8 @@ void join_saga(saga& plan, const saga& part, const admitted_instance& it) {
   append_all(plan.before, part.before);
   append_all(plan.commit.conditions, part.commit.conditions);
   append_all(plan.commit.writes, part.commit.writes);
-  append_all(plan.commit.events, part.commit.events);
+  // A revert goes through the events backwards, and must delete the instance first.
+  plan.commit.events.insert(plan.commit.events.begin(), part.commit.events.begin(), part.commit.events.end());
   also_admit(plan, part.admit);
   if (part.claim && plan.claim && it.project.home_of(feature::volumes) == it.project.name) *plan.claim += *part.claim;
 }
@@ -72,29 +83,56 @@ void image_volumes::add_missing(const snapshot& records, const config_map& prope
     const std::string pool{get(*root_disk(devices), "pool")};
     auto device = first_free_name(std::string{image_disk_prefix} + word_for_path(path),
                                   [&](auto& name) { return devices.contains(name); });
-    to.devices[device] = {{"type", "disk"}, {"pool", pool}, {"path", path}, {"initial.copy", "true"}};
+    to.devices[device] = {
+        {"type", "disk"}, {"pool", pool}, {"path", path}, {"initial.copy", "true"}, {"exclusive", "true"}};
     add(records, {pool, "", path}, device, to);
   }
 }
 
-void image_volumes::copy_from(const snapshot& records, const std::string& project, const device_map& original,
+bool image_volumes::attach_copy(config_map& disk) const {
+  auto copy = std::ranges::find_if(all_, [&](const auto& each) {
+    return is_custom_disk(disk) && each.source_pool == get(disk, "pool") && each.source == disk_source_of(disk).volume;
+  });
+  if (copy != all_.end()) set_volume_of_disk(disk, {"", copy->pool, copy->name});
+  return copy != all_.end();
+}
+
+// A volume in the pool of the root disk follows that to another pool.
+void image_volumes::copy_from(const snapshot& records, const std::string& project, const original& from,
                               instance_draft& to) {
-  if (get(to.config, "image.type") != "oci") return;
-  for (const auto& [name, device] : original) {
-    const std::string path{get(device, "path")}, pool{get(device, "pool")};
-    if (name.starts_with(std::string{image_disk_prefix} + word_for_path(path)) && is_custom_disk(device) &&
-        to.devices.contains(name) && to.devices[name] == device)
-      add(records, {pool, "", path, std::string{disk_source_of(device).volume}, project}, name, to);
+  auto is_inherited = [&](const std::string& name) {
+    return to.devices.contains(name) && to.devices[name] == from.devices.at(name);
+  };
+  for (const auto& [name, device] : from.devices) {
+    if (auto copied = device; !is_exclusive_disk(device) || !is_inherited(name) || attach_copy(copied)) continue;
+    const auto source = volume_of_disk(records, project, device);
+    const auto devices = expand(records, to.project, to.profiles, to.config, to.devices).devices;
+    const bool follows = source.pool == from.pool && root_disk(devices) != nullptr;
+    add(records,
+        {follows ? std::string{get(*root_disk(devices), "pool")} : source.pool, "", std::string{get(device, "path")},
+         source.name, project, source.pool, snapshot_taken_at(records, source, from.taken_at)},
+        name, to);
   }
+  for (const auto& [name, device] : from.devices)
+    if (is_inherited(name) && std::ranges::count(to.arriving_disks, name) == 0 && attach_copy(to.devices[name]))
+      to.arriving_disks.push_back(name);
+}
+
+snapshot_record image_volumes::with_copies(const snapshot_record& taken) const {
+  return all_.empty() ? taken : changed(taken, [&](schema::SnapshotSpec::Builder s) {
+    auto devices = to_map(s.asReader().getDevices());
+    for (auto& [name, device] : devices) attach_copy(device);
+    fill(s.initDevices(count(devices)), devices);
+  });
 }
 
 outcome<void> image_volumes::check_rights(const principal& who, const std::string& project) const {
   for (const auto& each : all_) {
-    auto may_view = [&](const std::string& in, const std::string& name) {
-      return name.empty() || who.may("can_view", volume_entity(in, {in, each.pool, name}));
+    auto may_view = [&](const volume_place& one) {
+      return one.name.empty() || who.may("can_view", volume_entity(one.project, one));
     };
-    if (!who.may("can_create_storage_volumes", the_project(project)) || !may_view(project, each.name) ||
-        !may_view(each.source_project, each.source))
+    if (!who.may("can_create_storage_volumes", the_project(project)) || !may_view({project, each.pool, each.name}) ||
+        !may_view({each.source_project, each.source_pool, each.source}))
       return fail(fault::forbidden, "The image's volume " + each.path +
                                         " needs a disk device, or the entitlements "
                                         "can_create_storage_volumes and can_view_storage_volumes");
@@ -110,8 +148,8 @@ outcome<void> image_volumes::create_in(saga& plan, const admitted_instance& it) 
       if (each.source.empty()) return fill(out.initConfig(1), config_map{{"size", it.root("size")}});
       auto source = out.initSource();
       source.setType("copy");
-      source.setName(each.source);
-      source.setPool(each.pool);
+      source.setName(each.source + each.source_snapshot);
+      source.setPool(each.source_pool);
       source.setProject(each.source_project);
     });
     join_saga(plan, *TRY(plan_of(it.records, create_volume{each.pool, {post, plan.head}})), it);

@@ -87,7 +87,14 @@ spec_change read_change(const instance_data& me, schema::InstanceSpec::Reader is
       config.try_emplace(key, value);
   if (is.hasReplica() && !is.getReplica().getFailedOver())
     keep_cloud_init_id(config, to_map(put.getConfig())); // that of its source
-  if (put.getRestore().size() > 0) record_disk_idmap(config, get(to_map(put.getConfig()), disk_idmap_key));
+  if (put.getRestore().size() > 0) {
+    auto restored = to_map(put.getConfig());
+    record_disk_idmap(config, get(restored, disk_idmap_key));
+    config.erase("oci.dns.aliases"); // the snapshots of a copy have those of its original
+    config.insert(own.extract("oci.dns.aliases"));
+    if (is_application(config)) config.erase("volatile.base_image"); // imported snapshots lack it
+    if (restored.contains("volatile.base_image")) config["volatile.base_image"] = restored["volatile.base_image"];
+  }
   out.wanted = {me.project, me.name, me.type, to_vector(profiles), std::move(config), std::move(devices), me.id()};
   return out;
 }

@@ -1,5 +1,6 @@
 #include "actors/instances/instance_copy.hpp"
 
+#include "actors/instances/exclusive_disks.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/instance_snapshot.hpp"
 #include "actors/instances/recorded_idmap.hpp"
@@ -55,6 +56,7 @@ void read_settings(original& into, Reader from) {
   into.description = text(from.getDescription());
   into.profiles = to_vector(from.getProfiles());
   into.config = to_map(from.getConfig());
+  if (into.config.contains("volatile.base_image")) into.base_image = into.config["volatile.base_image"];
   into.disk_idmap = get(into.config, disk_idmap_key);
   std::erase_if(into.config, [](auto& entry) {
     return entry.first.starts_with("volatile.") && entry.first != qemu::machine_type_key;
@@ -95,6 +97,7 @@ outcome<original> find_original(const snapshot& records, const header& head, sch
   auto taken = load<schema::SnapshotSpec>(records, table::snapshots, in_project(project, whole));
   if (!taken) return fail(fault::not_found, "Snapshot \"" + whole + "\" not found");
   found.volume = volume_of(*taken);
+  found.taken_at = taken->read([](auto s) { return s.getCreatedAt(); });
   found.stateful = taken->read([](auto s) { return s.getStateful(); });
   taken->read([&](auto s) { read_settings(found, s); });
   return found;
@@ -102,6 +105,8 @@ outcome<original> find_original(const snapshot& records, const header& head, sch
 
 void inherit_settings(instance_draft& copy, const original& from) {
   copy.config.insert(from.config.begin(), from.config.end());
+  if (get(copy.config, "oci.dns.aliases") == get(from.config, "oci.dns.aliases"))
+    copy.config.erase("oci.dns.aliases"); // or the copy would get the original's clients
   bool has_root = static_cast<bool>(root_disk(copy.devices));
   for (auto& [name, device] : from.devices)
     if (!has_root || !is_root(device)) copy.devices.emplace(name, device);
@@ -175,6 +180,10 @@ outcome<std::shared_ptr<saga>> plan_refresh(const instance_data& me, const envel
     if (from->type != me.type)
       return fail(fault::invalid, "An instance can be refreshed only from an instance of the same type");
     if (from->volume == me.volume()) return fail(fault::invalid, "An instance cannot be refreshed from itself");
+    for (const auto& [name, device] : from->devices)
+      if (is_exclusive_disk(device))
+        return fail(fault::unsupported,
+                    "A refresh would leave out the exclusive disk \"" + name + "\"; make a new copy");
     auto& plan = *begun->plan;
     plan.commit.writes.push_back(put_record(me, with_recorded_idmap(begun->record, from->disk_idmap)));
     copy_at_rest(plan, from->runs, copy_step(begun->pool, begun->volume, from->pool, from->volume, begun->size));

@@ -158,8 +158,9 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
     wanted.carried_over = true;
     if (!post.hasProfiles()) wanted.profiles = from->profiles;
     inherit_settings(wanted, *from);
-    out.volumes.copy_from(records, source.getProject().size() > 0 ? text(source.getProject()) : head.project,
-                          from->devices, wanted);
+    out.volumes.copy_from(records, source.getProject().size() > 0 ? text(source.getProject()) : head.project, *from,
+                          wanted);
+    for (auto& each : from->snapshots) each = out.volumes.with_copies(each);
     out.base_image = from->base_image;
     out.from = std::move(*from);
   }

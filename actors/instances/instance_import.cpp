@@ -199,6 +199,7 @@ spec_record with_cloud_init_id(const snapshot& records, const spec_record& recor
   record.read([&](schema::InstanceSpec::Reader spec) {
     if (config["volatile.uuid"] == former["volatile.uuid"] && view(spec.getName()) == request.index->name)
       keep_cloud_init_id(config, former);
+    if (view(spec.getName()) != request.index->name) config.erase("oci.dns.aliases");
     settle_volatile(text(spec.getName()), config, with_ports(records, expand(records, spec)));
   });
   return with_config(record, config);

@@ -36,6 +36,7 @@ instance_draft draft_from_trash(const snapshot& records, const std::string& proj
     auto& root = out.devices["root"] = {{"type", "disk"}, {"path", "/"}, {"pool", text(entry.getPool())}};
     if (entry.getQuota() > 0) root["size"] = std::to_string(entry.getQuota());
   }
+  if (out.name != view(entry.getName())) out.config.erase("oci.dns.aliases");
   out.snapshots = entry.getSnapshots().size() > 0;
   out.backups = entry.getBackups().size() > 0;
   out.carried_over = true;

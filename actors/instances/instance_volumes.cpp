@@ -1,6 +1,7 @@
 #include "actors/instances/instance_volumes.hpp"
 
 #include "actors/config/device_options.hpp"
+#include "actors/instances/exclusive_disks.hpp"
 #include "actors/instances/host_power.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/messaging/ask.hpp"
@@ -140,6 +141,8 @@ outcome<void> lend_disks(const services& with, const std::string& home, const de
   for (auto& [name, device] : devices) {
     if (!is_attached_by_daemon(device) || into.find(device)) continue;
     auto lent = lend(with, volume_of_disk(home, device), device, user);
+    if (lent && user && is_exclusive_disk(device))
+      TRY(reserve_exclusive_disk(with.db.read(), home, user->key, device, *lent));
     if (lent)
       into.disks.emplace(instance_volumes::key_of(device), std::move(*lent));
     else if (first && is_required(device))

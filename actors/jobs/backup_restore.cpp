@@ -13,6 +13,7 @@
 #include "messages/json_text.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/oci_archive.hpp"
 #include "runtime/base/text.hpp"
 
 namespace troupe {
@@ -301,7 +302,8 @@ private:
       draft.devices = index.expanded().devices;
     }
     draft.profiles = wanted_.profiles.value_or(draft.profiles);
-    if (to.is_copy) draft.config.erase("volatile.uuid");
+    if (to.is_copy)
+      for (const char* key : {"volatile.uuid", "oci.dns.aliases"}) draft.config.erase(key);
     mark_for_replication(draft.config, run_.context.records(), to);
     override_keys(draft.config, wanted_.config);
     TRY(settle_devices(index, to, draft.profiles, volume_ids, draft.devices));
@@ -350,6 +352,8 @@ private:
     if (!present) return fail(fault::not_found, "Instance not found");
     for (const auto& [key, value] : config_in(*present))
       if (matches_key("security.protection. volatile.", key) || key == restored_at_key) draft.config[key] = value;
+    if (auto image = oci::hex_of_digest(get(draft.config, "image.oci.digest")); !image.empty())
+      draft.config["volatile.base_image"] = image; // which a backup does not keep
     return present->read([&](schema::InstanceSpec::Reader is) {
       auto devices = with_root_in(expand(records, draft.project, draft.profiles, {}, draft.devices).devices,
                                   draft.devices, is.getPool());

@@ -19,6 +19,7 @@ outcome<void> copy_replica(job_run& run, const spec_record& replica, const std::
     return nlohmann::json{
         {"type", "copy"}, {"project", text(s.getProject())}, {"source", text(s.getName())}, {"instance_only", true}};
   });
+  for (auto& [device, options] : settings.devices) options.erase("exclusive"); // the drill has copied the volumes
   nlohmann::json post{{"name", name},
                       {"profiles", nlohmann::json::array()},
                       {"config", settings.config},

@@ -113,7 +113,7 @@ bool has_disks_of_22(const write& one) {
   auto devices = message<Schema>::from_bytes(one.value.value()).read([](auto s) { return to_map(s.getDevices()); });
   return std::ranges::any_of(devices, [](auto& entry) {
     const auto& disk = entry.second;
-    return is_custom_disk(disk) && (!disk_source_of(disk).path.empty() || sets_any_key(disk, "initial."));
+    return is_custom_disk(disk) && (!disk_source_of(disk).path.empty() || sets_any_key(disk, "initial. exclusive"));
   });
 }
 

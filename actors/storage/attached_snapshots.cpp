@@ -55,6 +55,21 @@ std::map<std::string, std::optional<attached_snapshot>> attached_snapshots(const
   return out;
 }
 
+// A snapshot from another server lacks the list of its disks. It had them all if each has a snapshot of its time.
+snapshot_record with_found_volumes(const snapshot& records, const instance_and_snapshot& of) {
+  if (of.taken.read([](auto s) { return s.hasAttachedVolumes(); })) return of.taken;
+  std::vector<std::string> devices;
+  std::set<std::string> seen;
+  for (auto& [device, volume] : attached_volumes(records, of))
+    if (content_of(volume) != "iso" && seen.insert(place_of(volume).key()).second) devices.push_back(device);
+  auto out =
+      changed(of.taken, [&](schema::SnapshotSpec::Builder s) { fill(s.initAttachedVolumes(count(devices)), devices); });
+  auto is_found = [](const auto& each) { return each.second.has_value(); };
+  return !devices.empty() && std::ranges::all_of(attached_snapshots(records, {of.project, of.instance, out}), is_found)
+             ? out
+             : of.taken;
+}
+
 } // namespace
 
 outcome<bool> includes_volumes(std::string_view mode) {
@@ -80,7 +95,8 @@ outcome<std::vector<std::string>> snapshot_attached(saga& plan, const snapshot& 
   return devices;
 }
 
-outcome<void> restore_attached(saga& plan, const snapshot& records, const instance_and_snapshot& of) {
+outcome<void> restore_attached(saga& plan, const snapshot& records, const instance_and_snapshot& given) {
+  const instance_and_snapshot of{given.project, given.instance, with_found_volumes(records, given)};
   if (!of.taken.read([](auto s) { return s.hasAttachedVolumes(); }))
     return fail(fault::invalid, "The snapshot includes only the root disk; restore it with disk volumes mode \"root\"");
   for (auto& [name, found] : attached_snapshots(records, of)) {

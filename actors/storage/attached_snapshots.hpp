@@ -21,7 +21,7 @@ struct instance_and_snapshot {
 outcome<std::vector<std::string>> snapshot_attached(saga& plan, const snapshot& records,
                                                     const instance_and_snapshot& of);
 /// Adds the restore of those volumes. Fails if a snapshot is missing, or if another instance uses one of the volumes.
-outcome<void> restore_attached(saga& plan, const snapshot& records, const instance_and_snapshot& of);
+outcome<void> restore_attached(saga& plan, const snapshot& records, const instance_and_snapshot& given);
 /// Adds the deletion of those snapshots, as far as they still exist.
 outcome<void> remove_attached(saga& plan, const snapshot& records, const instance_and_snapshot& of);
 

@@ -21,17 +21,19 @@ constexpr argument stack_name{"--name", text, "Compose: name of the stack (defau
 constexpr argument stack_env_file{"--env-file", texts,
                                   "Compose: file of variables (default: .env beside the first file)"};
 constexpr argument stack_profile{"--profile", texts, "Compose: also run the services of this Compose profile"};
+constexpr argument adopt_flag{"--adopt", flag, "Compose: take over existing instances that have the services' names"};
 constexpr argument ignore_unsupported{"--ignore-unsupported", flag, "Compose: continue without the unsupported keys"};
 
 constexpr argument convert_arguments[] = {arg::remote,    document_file, stack_name,
                                           stack_env_file, stack_profile, ignore_unsupported};
-constexpr argument apply_arguments[] = {arg::remote, document_file,  prune_flag,    yes_flag,          plan_option,
-                                        stack_name,  stack_env_file, stack_profile, ignore_unsupported};
+constexpr argument apply_arguments[] = {arg::remote, document_file, prune_flag,     yes_flag,      plan_option,
+                                        adopt_flag,  stack_name,    stack_env_file, stack_profile, ignore_unsupported};
 constexpr argument diff_arguments[] = {arg::remote,
                                        document_file,
                                        prune_flag,
                                        plan_format,
                                        {"--exit-code", flag, "exit with 3 if there are differences"},
+                                       adopt_flag,
                                        stack_name,
                                        stack_env_file,
                                        stack_profile,

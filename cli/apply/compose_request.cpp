@@ -31,6 +31,8 @@ outcome<compose::destination> compose_destination(const remote& on) {
   if (!on.project.empty() && on.project != "default") {
     auto project = TRY(on.at.get("/1.0/projects/" + percent_encoded(on.project)));
     out.project = on.project;
+    out.allows_aliases =
+        !is_true(config_of(project, "restricted")) || config_of(project, "restricted.containers.lowlevel") == "allow";
     out.inherits_networks = !is_true(config_of(project, "features.networks"));
     out.inherits_volumes = !is_true(config_of(project, "features.storage.volumes"));
   }
@@ -39,6 +41,8 @@ outcome<compose::destination> compose_destination(const remote& on) {
     if (text_of(device, "type") == "nic") out.profile_nics.push_back(name);
     if (text_of(device, "type") == "disk" && text_of(device, "path") == "/") out.pool = text_of(device, "pool");
   }
+  for (auto volumes = TRY(on.at.get(on.url("/1.0/storage-volumes/custom", "recursion=1"))); const auto& each : volumes)
+    out.pools_of_volumes[text_of(each, "name")].insert(text_of(each, "pool"));
   if (out.pool.empty()) return fail(fault::invalid, "A Compose file needs a root disk in the profile \"default\"");
   return out;
 }
@@ -56,9 +60,10 @@ outcome<void> refuse_adopted_instances(const json& plan) {
   constexpr std::string_view prefix = "/1.0/instances/";
   for (const auto& url : plan.value("adopted", std::vector<std::string>{}))
     if (url.starts_with(prefix))
-      return fail(fault::already_exists,
-                  "The instance \"" + url.substr(0, url.find('?')).substr(prefix.size()) +
-                      "\" exists and is not part of this stack; change container_name or --name");
+      return fail(
+          fault::already_exists,
+          "The instance \"" + url.substr(0, url.find('?')).substr(prefix.size()) +
+              "\" exists and is not part of this stack; change container_name or --name, or take it over with --adopt");
   return {};
 }
 
@@ -80,11 +85,17 @@ outcome<change_request> compose_request(const invocation& call, const std::vecto
           "Compose files cannot be read from a directory, because their order matters; name each with -f");
   auto on = TRY(chosen_server(call));
   auto stack = TRY(compose::convert(files, compose_options(call), TRY(compose_destination(on))));
+  for (const char* ending : {".override.yaml", ".override.yml"})
+    if (auto beside = std::filesystem::path{files[0].path}.replace_extension(ending);
+        files.size() == 1 && access(beside.c_str(), F_OK) == 0)
+      stack.found.warnings.insert(beside.string() + ": it is read only if another -f names it");
   TRY(report_findings(call, stack.found));
   return change_request{std::move(on),
                         "/1.0/apply",
                         {{"document", stack.document}},
-                        refuse_adopted_instances,
+                        [adopts = call.flag("--adopt")](const json& plan) {
+                          return adopts ? outcome<void>{} : refuse_adopted_instances(plan);
+                        },
                         [missing = stack.missing_directories] { return create_bind_sources(missing); }};
 }
 

@@ -14,7 +14,8 @@ using service_drafts = std::map<std::string, service_draft>;
 service_drafts draft_services(stack_draft& stack) {
   service_drafts out;
   for (const auto& keys : stack.root["services"].members()) {
-    if (!keys["image"].is_set() || keys["image"].peek() == "") {
+    if (!keys["image"].is_set() ||
+        (keys["image"].peek().is_string() && keys["image"].peek().get<std::string>().empty())) {
       if (!keys["build"].is_set()) keys.invalid("it has no \"image\"");
       keys["build"].refuse(
           "images are not built, so the service cannot run; push one to a registry, and set \"image\"");
@@ -97,6 +98,7 @@ outcome<converted_stack> convert(const std::vector<input_file>& files, const opt
   auto services = draft_services(stack);
   for (auto& [_, service] : services) convert_dependencies(services, service);
   for (auto& [_, service] : services) out.document["instances"].push_back(instance_entry(service));
+  mark_exclusive_disks(stack);
   discard_unused(stack);
   report_unread_keys(stack.root);
   auto missing = joined(source.known.missing, ", ");

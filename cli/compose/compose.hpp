@@ -28,8 +28,10 @@ struct options {
 struct destination {
   std::string project = "default", pool = {};
   std::vector<std::string> profile_nics = {};
-  bool is_local = true;                                     // it sees the client's files
-  bool inherits_networks = false, inherits_volumes = false; // from the project default
+  bool is_local = true;                                               // it sees the client's files
+  bool inherits_networks = false, inherits_volumes = false;           // from the project default
+  std::map<std::string, std::set<std::string>> pools_of_volumes = {}; // by the names of those that exist
+  bool allows_aliases = true;
 };
 
 /// Lines of the form "KEY: REASON".

@@ -54,6 +54,8 @@ void convert_ports(service_draft& service);
 void convert_mounts(service_draft& service);
 /// The top-level `volumes`. Unused ones are listed too, or a prune without a profile would delete its data.
 void convert_volumes(stack_draft& stack);
+/// After all services: marks the volumes that only one of them has.
+void mark_exclusive_disks(stack_draft& stack);
 /// As a config value: "512MiB".
 std::string size_value(int64_t bytes);
 /// `labels` as config keys.

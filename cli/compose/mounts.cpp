@@ -26,8 +26,18 @@ stack_volume host_path(const section& entry, const std::string& key) {
   return {entry[key].text(), entry[client_path_mark].is_set()};
 }
 
+// A Compose file cannot name a pool, so a volume stays where it is.
+std::string pool_of_volume(stack_draft& stack, const std::string& name) {
+  auto found = stack.to.pools_of_volumes.find(name);
+  if (found == stack.to.pools_of_volumes.end()) return stack.to.pool;
+  if (found->second.size() > 1)
+    stack.out.found.invalid.insert("The volume " + name + " exists in the pools " + joined(found->second, ", ") +
+                                   "; rename all but one");
+  return *found->second.begin();
+}
+
 void add_volume(stack_draft& stack, const std::string& name, const json& config) {
-  json entry{{"name", name}, {"pool", stack.to.pool}};
+  json entry{{"name", name}, {"pool", pool_of_volume(stack, name)}};
   if (!config.empty()) entry["config"] = config;
   if (stack.to.inherits_volumes) entry["project"] = "default";
   stack.out.document["storage_volumes"].push_back(std::move(entry));
@@ -87,7 +97,7 @@ json volume_disk(service_draft& service, const section& mount, const std::string
   bool copies = !mount["volume"]["nocopy"].flag();
   if (auto below = mount["volume"]["subpath"].text(); !below.empty()) from.source += '/' + below;
   if (from.source.starts_with('/')) return host_disk(stack, mount, from, true);
-  json out{{"pool", stack.to.pool}, {"source", from.source}};
+  json out{{"pool", pool_of_volume(stack, stack.volumes.at(key).source)}, {"source", from.source}};
   if (copies) out["initial.copy"] = "true";
   return out;
 }
@@ -150,6 +160,26 @@ void convert_device(service_draft& service, const section& device) {
 
 void convert_volumes(stack_draft& stack) {
   for (const auto& one : stack.root["volumes"].members()) stack.volumes[one.key()] = declare_volume(stack, one);
+}
+
+void mark_exclusive_disks(stack_draft& stack) {
+  auto& document = stack.out.document;
+  if (!document.contains("instances")) return;
+  for (const auto& volume : document.value("storage_volumes", json::array())) {
+    const auto name = text_of(volume, "name");
+    std::set<std::string> users;
+    std::vector<json*> writable;
+    for (auto& instance : document["instances"])
+      for (auto& disk : instance["devices"]) {
+        if (!disk.contains("pool") || !(text_of(disk, "source") + '/').starts_with(name + '/')) continue;
+        users.insert(text_of(instance, "name"));
+        if (!disk.contains("readonly")) writable.push_back(&disk);
+      }
+    if (writable.empty() && !users.empty())
+      stack.out.found.warnings.insert(name + ": a volume that is only mounted read-only is not filled from the image");
+    if (users.size() == 1)
+      for (auto* disk : writable) (*disk)["exclusive"] = "true";
+  }
 }
 
 void convert_mounts(service_draft& service) {

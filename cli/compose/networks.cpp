@@ -129,7 +129,11 @@ void convert_networks(service_draft& service) {
     given.refuse("a container cannot share the network namespace of \"" + mode + "\"; use ports and networks");
   convert_nics(service);
   service.aliases.erase(service.name);
-  service.set("oci.dns.aliases", joined(service.aliases, ","));
+  if (service.stack.to.allows_aliases)
+    service.set("oci.dns.aliases", joined(service.aliases, ","));
+  else if (!service.aliases.empty())
+    service.stack.out.found.warnings.insert("services." + service.keys.key() +
+                                            ": in a restricted project, its only DNS name is " + service.name);
 }
 
 } // namespace troupe::compose

@@ -82,7 +82,7 @@ void report_key(const section& key, const std::string& parent) {
   if (is_extension(key.key()) || !has_unread_value(value)) return;
   for (const auto& rule : unread_rules) {
     if (!has_word(rule.parents, parent) || (rule.keys != "*" && !has_word(rule.keys, key.key()))) continue;
-    if (value.is_string() && (value == "" || has_word(rule.met, value.get<std::string>()))) return;
+    if (value.is_string() && (value.get<std::string>().empty() || has_word(rule.met, value.get<std::string>()))) return;
     return rule.effect == harmless ? key.warn(rule.reason) : key.refuse(rule.reason);
   }
   auto kind = parent == "top" ? key.key() : parent + '.' + key.key();

@@ -130,8 +130,7 @@ constexpr argument file_delete_arguments[] = {{"INSTANCE/PATH", kind::required_w
 
 constexpr argument disk_volumes_arg{
     "--disk-volumes", kind::text,
-    "all-exclusive includes the custom volumes that no other instance uses (default: root)", "MODE",
-    "root all-exclusive"};
+    "all-exclusive includes the custom volumes that no other instance uses (default: root)", "", "root all-exclusive"};
 constexpr argument snapshot_create_arguments[] = {
     instance_arg,
     {"NAME", kind::positional, "name of the snapshot (default: the next numbered name)"},

@@ -113,6 +113,17 @@ json whole_of(const json& instance, bool moves) {
   return whole;
 }
 
+// The other server may have a volume of that name from a former instance.
+outcome<void> require_named_volumes(const json& instance, const json& changes) {
+  for (const auto devices = instance.value("devices", json::object()); const auto& [name, disk] : devices.items())
+    if (is_true(disk.value("exclusive", "")) && !changes.value("devices", json::object()).contains(name))
+      return fail(fault::invalid, "The volume " + disk.value("source", "") +
+                                      " does not go along to another server. Stop the instance, "
+                                      "copy the volume there, and name that copy with --device " +
+                                      name + ",source=VOLUME");
+  return {};
+}
+
 /// `options` are fields of the request to another server.
 outcome<void> copy(const invocation& call, const interrupt& stop, const copy_plan& plan, const json& instance,
                    bool moves, json options = json::object()) {
@@ -131,6 +142,7 @@ outcome<void> copy(const invocation& call, const interrupt& stop, const copy_pla
   }
   if (call.flag("--refresh"))
     return fail(fault::unsupported, "--refresh is supported only between pools and projects of one server; use lxc");
+  TRY(require_named_volumes(instance, body));
   auto whole = whole_of(instance, moves);
   whole.merge_patch(body);
   options["instance_only"] = instance_only;

@@ -53,6 +53,13 @@ outcome<std::string> disk_volumes_mode(const invocation& call, const remote& on)
   return fail(fault::unsupported, "The server does not support --disk-volumes=all-exclusive");
 }
 
+void note_exclusive_disks(const snapshot_place& at) {
+  const auto devices = at.on.at.get(at.url()).value_or(json::object()).value("devices", json::object());
+  for (const auto& [name, device] : devices.items())
+    if (is_true(device.value("exclusive", "")))
+      std::cerr << "Note: Without --disk-volumes all-exclusive, the disk " << name << " keeps its present data\n";
+}
+
 // The old snapshot is kept under another name until `create` has succeeded.
 outcome<void> replace_snapshot(const snapshot_place& at, const std::string& mode, const interrupt& stop,
                                const std::function<outcome<void>()>& create) {
@@ -127,6 +134,7 @@ outcome<void> run_restore(const invocation& call) {
   TRY(want_name(call, at));
   json body{{"restore", at.instance + "/" + at.snapshot}, {"stateful", call.flag("--stateful")}};
   if (auto mode = TRY(disk_volumes_mode(call, at.on)); !mode.empty()) body["restore_disk_volumes_mode"] = mode;
+  if (call.text("--disk-volumes").empty()) note_exclusive_disks(at);
   return run_destructive(call, at.on, "Restoring " + at.instance, "PUT",
                          "/1.0/instances/" + percent_encoded(at.instance), body);
 }

@@ -46,8 +46,11 @@ void print_update(const json& plan, const json& config) {
   line("Changed defaults: ", steps["switch"].value("changed_defaults", ""));
   line("Your keys that override the image: ", joined(own, ", "));
   line("The root disk is replaced. Its present files stay in the snapshot ", steps["snapshot"].value("name", ""));
+  line("New volumes, without the present data: ", steps["switch"].value("new_volumes", ""));
   line("Volumes that a rollback restores: ", steps["snapshot"].value("volumes", ""));
   line("Disks that a rollback does not restore: ", steps["snapshot"].value("other_disks", ""));
+  if (steps["snapshot"].value("trash", "") == "false")
+    std::cout << "The project's trash cannot hold it, so a rollback discards what the new version has written\n";
   std::cout << (steps.contains("check") ? "The application is restarted, and rolled back if it fails\n"
                                         : "The instance stays stopped, so the new image is not checked\n");
   line("Plan digest: ", plan.value("digest", ""));
@@ -64,13 +67,14 @@ outcome<void> run_update(const invocation& call) {
   auto plan = TRY(on.at.change("POST", on.url(path + "/update", "plan=true"), body));
   if (!plan.value("possible", false))
     return fail(fault::invalid, plan.value("/restrictions/0/message"_json_pointer, ""));
-  if (plan["consequences"].empty()) {
-    std::cout << there.name << " already has this image\n";
-    return {};
-  }
-  print_update(plan, config);
-  if (call.flag("--dry-run")) return {};
-  if (!call.flag("--plan")) TRY(confirm(call, "Update " + there.name + '?'));
+  const bool is_same = plan["consequences"].empty(), is_done = plan["steps"].empty();
+  if (is_same)
+    std::cout << there.name << " already has this image"
+              << (is_done ? "\n" : "; only the source of its updates changes\n");
+  else
+    print_update(plan, config);
+  if (is_done || call.flag("--dry-run")) return {};
+  if (!is_same && !call.flag("--plan")) TRY(confirm(call, "Update " + there.name + '?'));
   interrupt stop;
   auto digest = call.flag("--plan") ? call.text("--plan") : plan.value("digest", "");
   return TRY(task::begin(on, stop, "Updating " + there.name, "POST", on.url(path + "/update"), body, digest))

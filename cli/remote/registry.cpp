@@ -56,7 +56,7 @@ outcome<std::string> login_in(const json& file, const std::string& repository) {
           (repository + '/').starts_with(scope + '/') && scope.size() > login_scope(key).size())
         key = each.key();
   if (key.empty()) return "";
-  if (auto stored = logins.value(key, json::object()).value("auth", ""); !stored.empty())
+  if (auto stored = logins.value(key, json::object()).value("auth", ""); !stored.empty() && !helpers.contains(key))
     return from_base64(stored).value_or("");
   auto helper = helpers.value(key, file.value("credsStore", ""));
   return helper.empty() ? "" : ask_credential_helper(helper, key);

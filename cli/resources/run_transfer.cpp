@@ -147,7 +147,8 @@ outcome<void> run_image_copy(const invocation& call) {
   if (auto& project = call.text("--target-project"); !project.empty()) to.on.project = project;
   interrupt stop;
   auto there = to.on.until(stop);
-  if (is_stream_remote(call.text("IMAGE")) || is_registry_image(call.text("IMAGE"))) return copy_from_streams(call, there, stop);
+  if (is_stream_remote(call.text("IMAGE")) || is_registry_image(call.text("IMAGE")))
+    return copy_from_streams(call, there, stop);
   auto image = TRY(find_named_image(call));
   image.on = image.on.until(stop);
   return copy_by_way_of_here(image, there, call);

@@ -8,6 +8,7 @@
 #include "gateway/apply/dependencies.hpp"
 #include "gateway/apply/document_records.hpp"
 #include "gateway/apply/fixed_fields.hpp"
+#include "gateway/apply/needed_restarts.hpp"
 #include "gateway/apply/source_credentials.hpp"
 #include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
@@ -38,6 +39,32 @@ bool declares_mount_point(const field_values& declared, const nlohmann::json& pa
   return std::ranges::any_of(declared, [&](const auto& field) {
     return field.first[0] == "devices" && field.first.back() == "path" && field.second == path;
   });
+}
+
+planned_change stop_of(const resource_ref& instance) { return {"stop", instance, {{{"state"}, "running", "stopped"}}}; }
+
+/// A service of a Compose file.
+bool is_service(const field_values& declared, const field_values& live) {
+  return value_at(declared, {"state"}) == "started" && value_at(live, {"config", "image.type"}) == "oci";
+}
+
+/// Whether an application reads the changed field only when it starts.
+bool is_read_at_start(const field_change& one, const field_values& live) {
+  if (one.path[0] != "devices") return one.path[0] == "config" && may_need_restart(one);
+  const auto& type =
+      one.path.back() == "type" && one.before.is_null() ? one.after : value_at(live, {"devices", one.path[1], "type"});
+  return type == "disk" || type == "nic";
+}
+
+/// Whether a service still has the volume or network, which the Compose file then calls external.
+bool is_used_by_service(const declared_resource& user, const resource_ref& of) {
+  return value_at(user.values, {"state"}) == "started" && std::ranges::any_of(user.values, [&](const auto& field) {
+           const auto& [path, value] = field;
+           if (path[0] != "devices" || !value.is_string()) return false;
+           return of.type == "network" ? path.back() == "network" && value == of.name()
+                                       : of.type == "storage_volume" && path.back() == "source" &&
+                                             (value.template get<std::string>() + '/').starts_with(of.name() + '/');
+         });
 }
 
 /// An export has this in place of a secret.
@@ -176,6 +203,10 @@ private:
                                     "); list it with \"project: default\"");
   }
 
+  static bool can_stop(const nlohmann::json& instance) {
+    return power_state_of(instance) == "running" && !instance.value("ephemeral", false);
+  }
+
   outcome<void> plan_entry(document_entry& entry) {
     if (!entry.secrets.empty()) TRY(check_has_ids(session_.with.db.read(), "A secret in a document"));
     auto live = TRY(has_own_already(entry)) ? TRY(session_.find(entry.of)) : std::nullopt;
@@ -203,6 +234,11 @@ private:
       std::erase_if(changes,
                     [](const auto& one) { return one.before.is_null() && is_secret_value(one.path, one.after); });
     if (changes.empty()) return {};
+    if (is_service(entry.values, fields) && can_stop(live->metadata) &&
+        std::ranges::any_of(changes, [&](const auto& one) { return is_read_at_start(one, fields); })) {
+      stops_.push_back(stop_of(entry.of));
+      starts_.push_back({"start", entry.of, reversed(stops_.back().changes)});
+    }
     return add_change(entry, {"update", entry.of, changes}, update_request(entry.of, *live, changes));
   }
 
@@ -295,13 +331,19 @@ private:
     std::multimap<std::tuple<bool, ptrdiff_t, size_t>, planned_change, std::greater<>> ordered;
     for (auto& [key, record] : applied_) {
       bool is_permanent = record.of.name() == "default" && has_word("project profile", record.of.type);
-      if (is_permanent || !record.is_prunable_by(out_.document)) {
+      const auto& of = record.of;
+      bool is_external =
+          std::ranges::any_of(out_.declared, [&](const auto& one) { return is_used_by_service(one, of); });
+      if (is_permanent || is_external || !record.is_prunable_by(out_.document)) {
         if (TRY(session_.may("PUT", record.of))) out_.released.push_back(record.of);
         continue;
       }
       auto live = TRY(session_.find(record.of));
       if (!live) continue;
       record.of.id = live->id;
+      // Its successor under another name needs its ports and volumes.
+      if (prunes && !starts_.empty() && value_at(record.declared, {"state"}) == "started" && can_stop(live->metadata))
+        out_.changes.insert(out_.changes.begin(), stop_of(record.of));
       auto list = std::ranges::find(lists, record.of.type, &document_list::type) - lists.begin();
       ordered.emplace(
           std::tuple{record.of.project != "default", list, SIZE_MAX - live->metadata["used_by"].size()},

@@ -220,6 +220,8 @@ outcome<planned_changes> revert_power(const revert_session& session, const resou
   auto live = TRY(session.find(of));
   if (!live) return fail(fault::not_found, "It no longer exists");
   auto now = power_state_of(live->metadata);
+  for (const auto& one : session.earlier) // the apply has restarted it
+    if (one.action == "stop" && one.of.key() == of.key()) now = "stopped";
   if (now == row.to) return planned_changes{};
   if (now != row.from && row.action != "stop") return fail(fault::precondition, "It is " + now + " now");
   if (row.action == "stop" && live->metadata.value("ephemeral", false))

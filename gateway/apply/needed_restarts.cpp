@@ -7,12 +7,6 @@
 namespace troupe {
 namespace {
 
-bool may_need_restart(const field_change& one) {
-  const auto* row = one.path[0] == "config" ? find_instance_key(one.path.back()) : nullptr;
-  return one.path[0] == "profiles" ||
-         (row != nullptr && (row->when == applies::at_restart || one.path.back().starts_with("environment.")));
-}
-
 class restart_finder {
 public:
   restart_finder(const snapshot& records, const change_set& changes) : records_{records} {
@@ -65,6 +59,12 @@ private:
 };
 
 } // namespace
+
+bool may_need_restart(const field_change& one) {
+  const auto* row = one.path[0] == "config" ? find_instance_key(one.path.back()) : nullptr;
+  return one.path[0] == "profiles" ||
+         (row != nullptr && (row->when == applies::at_restart || one.path.back().starts_with("environment.")));
+}
 
 std::vector<needed_restart> needed_restarts(const snapshot& records, const principal& who, const change_set& changes) {
   std::vector<needed_restart> out;

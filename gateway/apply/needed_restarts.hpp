@@ -8,4 +8,7 @@ namespace troupe {
 /// their profiles. Those that `who` may not view are left out.
 std::vector<needed_restart> needed_restarts(const snapshot& records, const principal& who, const change_set& changes);
 
+/// Whether this change of an instance or profile may take effect only at the next start.
+bool may_need_restart(const field_change& one);
+
 } // namespace troupe

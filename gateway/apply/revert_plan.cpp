@@ -48,7 +48,9 @@ public:
     auto events = TRY(events_of_operation(session_.with.db, applied));
     for (const auto& event : events)
       event.read([&](schema::Event::Reader e) {
-        if (view(e.getAction()).ends_with("-created")) created_.insert(subject_of_event(e).key());
+        if (view(e.getAction()).ends_with("-created"))
+          created_.emplace(subject_of_event(e).key(), text(e.getOperation()));
+        if (e.getAction() == "instance-created") instance_creations_.insert(text(e.getOperation()));
       });
     for (auto event = events.rbegin(); event != events.rend(); ++event)
       TRY(event->read([&](auto e) { return add(e); }));
@@ -65,11 +67,15 @@ public:
   }
 
 private:
+  bool is_image_volume(const resource_ref& of) const {
+    return of.type == "storage_volume" && instance_creations_.contains(std::string{get(created_, of.key())});
+  }
+
   outcome<void> check_still_listed(const planned_change& one, schema::Event::Reader applied) const {
     if (one.action != "delete" || session_.force) return {};
     auto listings = find_applied_record(session_.with.db.read(), one.of).value_or(applied_record{}).listings;
     bool is_own = listings.erase(in_project(view(applied.getProject()), view(applied.getEntity()))) > 0 ||
-                  applied.getEntity() == "unnamed";
+                  applied.getEntity() == "unnamed" || is_image_volume(one.of);
     if (is_own && std::ranges::all_of(listings, [](const auto& other) { return other.first.ends_with('/'); }))
       return {};
     return failure_of(
@@ -111,8 +117,9 @@ private:
 
   revert_session session_;
   std::vector<std::string>& notes_;
-  std::set<std::string> created_;       // their keys
-  std::map<std::string, bool> deleted_; // and whether the revert leaves them alone
+  config_map created_;                       // their keys, and the operations
+  std::set<std::string> instance_creations_; // operations
+  std::map<std::string, bool> deleted_;      // and whether the revert leaves them alone
 };
 
 } // namespace

@@ -13,6 +13,7 @@
 #include "gateway/rest/resources.hpp"
 #include "gateway/rest/trash.hpp"
 #include "gateway/rest/volume_snapshots.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 

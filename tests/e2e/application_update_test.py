@@ -3,8 +3,9 @@
 import json
 import unittest
 
+from identities import free_port
 from oci_registry import SERVE, RegistryTest
-from troupe_e2e import eventually
+from troupe_e2e import Daemon, eventually
 
 CHECK = {"Test": ["CMD-SHELL", "test -e /dev/shm/ready"], "Interval": 10**9, "Retries": 1, "StartPeriod": 60 * 10**9}
 
@@ -36,7 +37,7 @@ class Updates(RegistryTest):
         self.assertIn("already has this image", self.daemon.troupe("update", self.name).stdout)
         self.release(2, Volumes={"/data": {}, "/more": {}})
         plan = self.daemon.troupe("update", self.name, "--dry-run").stdout
-        self.assertRegex(plan, "(?s)Changed defaults: environment, volumes\n.*a rollback restores: volume-data\n")
+        self.assertRegex(plan, "(?s)Changed defaults: environment, volumes\n.*present data: /more\n.*a rollback restores: volume-data\n")
         self.assertIn("Nothing was changed", self.refusal("update", self.name))
         self.release(3, Volumes={"/data": {}, "/more": {}})
         self.assertIn("have changed since the plan", self.refusal("update", self.name, "--plan", plan.split()[-1]))
@@ -48,12 +49,13 @@ class Updates(RegistryTest):
 
     def test_each_kind_of_failure_is_rolled_back_with_the_data(self):
         failures = (({"then": "exit 7"}, "60", "exited with status 7"), ({"then": "exit 0", "Healthcheck": {}}, "60", "exited with status 0"),
-                    ({"then": SERVE, "Healthcheck": {**CHECK, "StartPeriod": 0}}, "60", "is unhealthy"), ({"then": SERVE}, "1", "not healthy within"),
+                    ({"then": SERVE, "Healthcheck": {**CHECK, "StartPeriod": 0}}, "0", "is unhealthy"), ({"then": SERVE}, "1", "not healthy within"),
                     ({"User": "missing"}, "60", "no entry"))
         for number, (how, seconds, why) in enumerate(failures):
             self.release("bad", **how)
             self.assertRegex(self.refusal("update", self.name, "--yes", "--timeout", seconds), f"{why}.*was rolled back")
             self.assertEqual(self.state(), "1 user: 1 1" + " 1" * number)
+        self.assertIn("was rolled back", self.refusal("update", self.name, "--yes"))  # the same image is tried again
         self.assertIn("no entry", dict(self.events(self.name))["instance-update-rolled-back"]["reason"])
         self.assertIn(self.instance(self.name)["devices"]["volume-data"]["source"], self.daemon.troupe("trash", "list").stdout)
 
@@ -65,6 +67,65 @@ class Updates(RegistryTest):
         self.assertEqual(self.daemon.request("DELETE", operation)[0], 200)
         self.daemon.request("GET", f"{operation}/wait")
         self.assertEqual(self.state(), "1 user: 1 1")
+
+    def test_a_rollback_needs_no_trash_but_the_volume_for_itself(self):
+        self.daemon.troupe("project", "set", "default", "trash.expiry=0d")
+        self.addCleanup(self.daemon.troupe, "project", "unset", "default", "trash.expiry")
+        self.release("bad", then="exit 1")
+        self.assertIn("was rolled back", self.refusal("update", self.name, "--yes"))
+        self.daemon.troupe("storage", "volume", "attach", "default", self.instance(self.name)["devices"]["volume-data"]["source"], self.launch("other", "busybox"), "/mnt")
+        self.assertIn("another instance has its volume", self.refusal("update", self.name, "--yes"))
+        self.assertEqual(self.state(), "1 user: 1 1")
+
+    def test_a_timeout_outlasts_failed_probes_and_a_restarting_application_is_checked(self):
+        self.daemon.troupe("config", "set", self.name, "boot.autorestart=true", "oci.command=false")
+        self.daemon.turn("restart", self.name)
+        eventually(lambda: [action for action, _ in self.events(self.name)].count("instance-crashed") > 4, "a pause of over a second")
+        self.release(2, then=f"sleep 3; touch /dev/shm/ready; {SERVE}", Healthcheck={**CHECK, "StartPeriod": 0})
+        self.daemon.troupe("config", "unset", self.name, "oci.command")
+        self.assertIn("is restarted", self.daemon.troupe("update", self.name, "--yes", "--timeout", "60").stdout)
+        self.assertEqual(self.instance(self.name)["conditions"]["health"], "healthy")
+
+    def test_an_instance_that_is_restored_from_a_backup_is_updated_again(self):
+        troupe = self.daemon.troupe
+        troupe("backup-job", "create", "nightly", f"repository={self.daemon.home}/backups", "password=secret")
+        troupe("backup-job", "run", "nightly")
+        self.release(2)
+        troupe("update", self.name, "--yes")
+        troupe("stop", self.name)
+        troupe("backup", "restore", "nightly", self.name, "--in-place", "--with-volumes")
+        troupe("update", self.name, "--yes")
+        troupe("start", self.name)
+        self.assertEqual(self.state(), "2 user: 1 2")
+
+    def test_another_tag_of_the_same_image_pins_it(self):
+        latest, self.repository = self.repository, f"{self.repository}:1"
+        self.assertIn("only the source", self.daemon.troupe("update", self.name, self.release(1)).stdout)
+        self.repository = latest
+        self.release(2)
+        self.assertIn("already has this image\n", self.daemon.troupe("update", self.name, "--yes").stdout)
+        self.assertEqual(self.state(), "1 user: 1")
+
+    def test_data_on_the_root_disk_prevents_an_update(self):
+        self.daemon.troupe("config", "device", "remove", self.name, "volume-data")
+        self.sh(self.name, "mkdir -p /data; echo root >/data/starts")
+        self.assertIn("/data is on the root disk", self.refusal("update", self.name, self.release(2), "--yes"))
+        self.assertEqual(self.state(), "1 user: root")
+
+    def test_on_another_server_it_goes_back_to_before_the_update(self):
+        other, troupe, volume = Daemon("dir").start(), self.daemon.troupe, self.instance(self.name)["devices"]["volume-data"]["source"]
+        self.addCleanup(other.close)
+        other.set_up().troupe("config", "set", f"core.https_address=127.0.0.1:{free_port()}")
+        troupe("remote", "add", "other", other.troupe("config", "trust", "add", "--name", "first", "-q").stdout.strip())
+        troupe("update", self.name, self.release(2), "--yes")
+        troupe("stop", self.name)
+        self.assertIn("does not go along", self.refusal("move", self.name, "other:"))
+        troupe("storage", "volume", "copy", f"default/{volume}", f"other:default/{volume}")
+        troupe("move", self.name, "other:", "--device", f"volume-data,source={volume}")
+        snapshot = other.get(f"/1.0/instances/{self.name}/snapshots")[0].split("/")[-1]
+        self.assertIn("keeps its present data", other.troupe("restore", self.name, snapshot).stderr)
+        other.troupe("restore", self.name, snapshot, "--disk-volumes", "all-exclusive")
+        self.assertEqual(other.troupe("storage", "volume", "file", "pull", "default", f"{volume}/starts", "-").stdout, "1\n")
 
     def test_the_bus_updates_and_reads_the_output(self):
         self.release(2)

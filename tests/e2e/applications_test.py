@@ -29,6 +29,51 @@ class Applications(RegistryTest):
             self.await_output(name, line)
             self.await_exit(name)
 
+    def test_keys_set_its_names_ids_input_and_probe(self):
+        keys = ("oci.uid=5", "oci.gid=6", "oci.groups=extra", "oci.hostname=own", "oci.hosts=far=192.0.2.9", "oci.dns.nameservers=192.0.2.1", "oci.dns.domain=one",
+                "oci.dns.search=two", "oci.empty_environment=E", "oci.stdin=false", "health.exec=test -d /tmp")
+        script = "echo $(id -u) $(id -G) $(hostname) $(grep far /etc/hosts) $(cat /etc/resolv.conf) E=${E-unset} $(readlink /proc/1/fd/0); "
+        name = self.launch("keys", self.registry.push("keys", script=script + SERVE), *(f"--config={key}" for key in keys))
+        self.assertEqual(self.await_output(name, "\n"), "5 6 44 own 192.0.2.9 far search one two nameserver 192.0.2.1 E= /dev/null\n")
+        self.await_health(name, "healthy")
+
+    def test_no_copy_writes_to_the_originals_volume(self):
+        name, troupe = self.launch("original", self.with_volume), self.daemon.troupe
+        self.daemon.outcome("POST", f"/1.0/instances/{name}/snapshots", {"name": "then", "disk_volumes_mode": "all-exclusive"})
+        self.sh(name, "echo now >/run/data/seed")
+        for word, source, wanted in (("restored", name, "now"), ("former", f"{name}/then", "seed")):
+            troupe("copy", source, copy := self.daemon.name(word))
+            if source == name:
+                troupe("restore", copy, "then")
+                self.assertIn("would leave out", self.refusal("copy", name, copy, "--refresh"))
+            troupe("start", copy)
+            self.assertEqual(self.sh(copy, "cat /run/data/seed; echo copy >/run/data/seed"), wanted)
+            self.daemon.delete(copy)
+        self.assertEqual(self.sh(name, "cat /run/data/seed"), "now")
+
+    def test_two_instances_never_run_on_one_exclusive_volume(self):
+        first, second, troupe = self.launch("first", self.with_volume), self.daemon.name("second"), self.daemon.troupe
+        troupe("export", first, self.daemon.home / "first.tar.gz")
+        troupe("import", self.daemon.home / "first.tar.gz", second)
+        self.addCleanup(self.daemon.delete, second)
+        troupe("config", "unset", second, "volatile.eth0.hwaddr", check=False)
+        self.assertIn("exclusive volume", self.refusal("start", second))
+        self.daemon.stop()
+        self.daemon.start()
+        self.assertIn("exclusive volume", self.refusal("start", second))
+        for _ in range(3):
+            (running,) = [each for each in (first, second) if self.daemon.status(each) == "Running"]
+            troupe("stop", "-f", running)
+            self.assertIn("exclusive volume", self.refusal("start", first, second))
+
+    def test_a_volume_with_a_mount_inside_is_filled(self):
+        files = layer({"data/": {"uid": 1000}, "data/conf/": {"uid": 7}, "data/conf/kept": "kept", "data/conf/cache/hidden": ""})
+        name = self.daemon.name("nested")
+        self.daemon.troupe("create", self.registry.push("nested", files, Volumes={"/data": {}}), name)
+        self.daemon.troupe("config", "device", "add", name, "cache", "disk", "source=tmpfs:", "path=/data/conf/cache")
+        self.daemon.turn("start", name)
+        self.assertEqual(self.sh(name, "find /data | sort | xargs stat -c %n:%u").split(), ["/data:1000", "/data/conf:7", "/data/conf/cache:0", "/data/conf/kept:0"])
+
     def test_a_start_that_cannot_work_fails_with_the_reason(self):
         for number, (key, why) in enumerate((("oci.entrypoint=missing", 'Cannot run "missing"'), ("oci.user=nobody", 'no entry "nobody"'),
                                              ("oci.command=''", "names no program"), ("security.privileged=true", "cannot be privileged"))):

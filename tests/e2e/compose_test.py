@@ -84,7 +84,52 @@ class Compose(RegistryTest):
         self.daemon.troupe("apply", "diff", "--exit-code", "-f", "-", stdin=self.apply(name, "convert").stdout)
         self.daemon.turn("stop", f"{name}-db")
         self.stack("two", SHOP.replace("$WORD", "other"))
-        self.assertRegex(self.apply(name).stdout, f"(?s)start instance {name}-db.*next start of {name}-app: environment.WORD")
+        self.assertRegex(self.apply(name).stdout, f"(?s)stop instance {name}-app.*start instance {name}-db.*start instance {name}-app")
+        self.assertEqual(self.sh(f"{name}-app", "cat /proc/[0-9]*/environ 2>/dev/null | tr '\\0' '\\n' | grep ^WORD= | sort -u"), "WORD=other")
+        self.daemon.troupe("document", "show", name, "--exit-code")
+
+    def test_reverts_and_restores_leave_one_running_service(self):
+        image, troupe = self.registry.push("data", Volumes={"/data": {}}).removeprefix("docker:"), self.daemon.troupe
+        text = "services:\n  a: {image: $IMAGE, environment: [V=1]}\n"
+        name = self.stack("back", text)
+        self.apply(name)
+        self.apply(self.stack("back", text.replace("V=1", "V=2") + f"  b: {{image: '{image}'}}"))
+        troupe("document", "revert", name, "--yes")
+        self.assertIn("V=1", self.sh(f"{name}-a", "cat /proc/1/environ"))
+        troupe("backup-job", "create", "nightly", f"repository={self.daemon.home}/backups", "password=secret")
+        troupe("backup-job", "run", "nightly")
+        troupe("export", f"{name}-a", self.daemon.home / "a.tar.gz")
+        troupe("delete", "-f", "--trash", f"{name}-a")
+        for words in (("backup", "restore", "nightly", f"{name}-a"), ("import", self.daemon.home / "a.tar.gz"), ("trash", "restore", f"{name}-a")):
+            troupe(*words, f"{name}-copy")
+            self.assertNotIn("oci.dns.aliases", self.instance(f"{name}-copy")["config"], words)
+            self.daemon.delete(f"{name}-copy")
+        troupe("backup", "restore", "nightly", f"{name}-a")
+        self.apply(self.stack("back", text), "--adopt")
+        self.assertEqual(self.sh(f"{name}-a", "echo $V"), "1")
+
+    def test_a_volume_survives_a_move_a_renamed_service_a_failed_change_and_its_release(self):
+        def declare(service, volume="", more=""):
+            return self.stack("kept", f"services: {{{service}: {{image: $IMAGE, volumes: ['d:/d'], ports: ['127.0.0.1:$PORT:80'], {more}}}}}\nvolumes: {{d: {{name: kept, {volume}}}}}")
+        name, troupe = declare("old"), self.daemon.troupe
+        self.apply(name)
+        self.sh(f"{name}-old", "echo rows >/d/file")
+        troupe("stop", f"{name}-old")
+        troupe("storage", "create", "second", "dir")
+        troupe("storage", "volume", "move", "default/kept", "second/kept")
+        self.apply(name)
+        self.apply(declare("new"), "--prune", "--yes")
+        self.assertIn("Cannot run", self.apply(declare("new", more="command: missing"), check=False).stderr)
+        self.assertEqual(self.sh(f"{name}-new", "cat /d/file"), "rows")
+        troupe("copy", f"{name}-new", f"{name}-copy")
+        self.assertNotIn("oci.dns.aliases", self.instance(f"{name}-copy")["config"])
+        self.assertNotEqual(self.instance(f"{name}-copy")["devices"]["mount-d"]["source"], "kept")
+        troupe("delete", f"{name}-copy")
+        self.apply(declare("new", "external: true"))
+        troupe("apply", "--prune", "--yes", "-f", "-", stdin=f"name: {name}")
+        self.assertEqual(troupe("storage", "volume", "file", "pull", "second", "kept/file", "-").stdout, "rows\n")
+        troupe("storage", "volume", "create", "default", "kept")
+        self.assertIn("exists in the pools default, second", self.apply(name, check=False).stderr)
 
     def test_a_dependency_that_fails_rolls_everything_back(self):
         image = self.registry.push("data", Volumes={"/data": {}}).removeprefix("docker:")

@@ -38,6 +38,7 @@ PROVED |= {("pci", "address"), ("gpu", "mdev")}  # the same, and pci_bus_test.cp
 PROVED |= {(f"nic-{kind}", "io.bus") for kind in ("bridged", "macvlan", "ovn", "p2p", "routed")}  # vm_hardware_test.py
 PROVED |= {("disk", "initial.*")}  # driver_cases.py, host/pool_cases.py
 PROVED |= {("disk", f"initial.{what}") for what in ("copy", "gid", "mode", "uid")}  # volume_files_test.py
+PROVED |= {("disk", "exclusive")}  # applications_test.py
 PROVED |= {("disk", "ceph.cluster_name"), ("disk", "ceph.user_name")}  # cephfs_test.py
 
 

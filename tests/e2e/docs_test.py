@@ -37,10 +37,11 @@ BEFORE = {
                       "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:secp384r1 -nodes -subj /CN=robot -keyout robot.key -out robot.crt"],
     "docs/how-to/sinks.md": ["echo secret >token.txt"],
     "docs/how-to/snapshots.md": ["lxc launch busybox c1", "lxc storage create other dir"],
-    "docs/how-to/volumes.md": ["lxc launch busybox c1", "lxc storage create other btrfs size=1GiB"],
+    "docs/how-to/volumes.md": ["lxc launch busybox c1", "lxc launch busybox c2", "lxc storage create other btrfs size=1GiB"],
 }
 # The same for a later example of a page, named by its first command.
 BEFORE_COMMAND = {
+    "troupe storage volume file push index.html default data/www/ -p --uid 33": ["lxc delete -f c2", "lxc config device remove c1 site", "echo hello >index.html"],
     # A reader types slower than DHCP answers.
     "lxc exec app -- ping -c 1 first": ["timeout 60 sh -c 'until lxc exec app -- ping -c 1 first; do sleep 0.2; done'"],
     "troupe file push index.html web/var/www/html/": ["lxc exec web -- mkdir -p /var/www/html", "echo hello >index.html"],

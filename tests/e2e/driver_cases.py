@@ -29,6 +29,7 @@ def with_members(archive, replaced):
             content = replaced.get(each.name, old.extractfile(each).read() if each.isfile() else None)
             entry = tarfile.TarInfo(each.name)
             entry.type, entry.mode, entry.size = tarfile.REGTYPE if each.isfile() else each.type, each.mode, len(content or b"")
+            entry.linkname = each.linkname
             new.addfile(entry, content and io.BytesIO(content))
     return out.getvalue()
 

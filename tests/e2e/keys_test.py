@@ -19,6 +19,9 @@ PROVED = INTERCEPTED | {"snapshots.expiry", "snapshots.pattern", "snapshots.sche
           "backups.exclude", "backups.hook.before", "backups.hook.after",  # by backup_restore_test.py
           "health.command", "health.http", "health.tcp", "health.interval", "health.timeout", "health.retries", "health.start_period",
           "health.restart",  # by guest_conditions_test.py
+          *(f"oci.{key}" for key in ("command cwd dns.aliases dns.domain dns.nameservers dns.search empty_environment entrypoint gid groups healthcheck "
+                                     "hostname hosts init stdin stop_signal stop_timeout uid user").split()),
+          "boot.autorestart.condition", "boot.autorestart.retries", "health.exec",  # these three rows by applications_test.py
           "raw.apparmor"}  # by apparmor_test.py
 
 RLIMITS = {  # key: (value, /proc/PID/limits row, soft and hard as it shows them)
@@ -393,8 +396,10 @@ class KeysTest(DaemonTest):
         self.assertFalse(os.path.exists(marker))
         config = self.daemon.get(f"/1.0/instances/{self.c}")["config"]
         odd = {key for key, value in config.items() if set("\0\x01\r") & set(value)}
-        self.assertLessEqual(odd, {key for key in config if key.startswith(("user.", "environment.", "cloud-init."))})  # free text
-        clean = {key: "" for key in config if key in ("security.syscalls.deny", "security.syscalls.allow") or key.endswith(".evil") or key.startswith("cloud-init.")}
+        commands = {"oci.entrypoint", "oci.command", "health.exec"}  # arguments of a program in the guest
+        self.assertEqual([key for key in commands if "\0" in config.get(key, "")], [])
+        self.assertLessEqual(odd, commands | {key for key in config if key.startswith(("user.", "environment.", "cloud-init."))})  # free text
+        clean = {key: "" for key in config if key in ("security.syscalls.deny", "security.syscalls.allow") or key.endswith(".evil") or key.startswith("cloud-init.") or key in commands}
         self.assertEqual(self.daemon.outcome("PATCH", f"/1.0/instances/{self.c}", {"config": clean})[0], 200)
         self.daemon.lxc("start", self.c, check=False)
         self.assertEqual(self.daemon.status(self.c), "Running")

@@ -128,7 +128,13 @@ class Requests(Api, DaemonTest):
         index = yaml.safe_load(members_of(archive)["backup/index.yaml"])
         index["config"]["container"]["config"]["volatile.container.oci"] = "true"
         process = {"args": ["sleep", "1000"], "env": ["A=b"], "cwd": "/tmp", "user": {"uid": 5, "gid": 6}}
-        changed = with_members(archive, {"backup/index.yaml": json.dumps(index, default=str).encode(), "backup/container/config.json": json.dumps({"process": process}).encode()})
+        described = {"backup/index.yaml": index, "backup/container/backup.yaml": index["config"]}
+        out = io.BytesIO(with_members(archive, {path: json.dumps(each, default=lambda time: time.isoformat()).encode() for path, each in described.items()}))
+        bundle, entry = json.dumps({"process": process}).encode(), tarfile.TarInfo("backup/container/config.json")
+        entry.size = len(bundle)
+        with tarfile.open(fileobj=out, mode="a") as tar:
+            tar.addfile(entry, io.BytesIO(bundle))
+        changed = out.getvalue()
         name = self.daemon.name("app")
         self.assertEqual(self.daemon.outcome("POST", INSTANCES, changed, {**BINARY, "X-LXD-name": name}), (200, ""))
         self.daemon.turn("start", name)

@@ -103,6 +103,8 @@ class Images(RegistryTest):
         encoded = lambda password: base64.b64encode(f"{USER}:{password}".encode()).decode()
         logins.write_text(json.dumps({"auths": {host: {"auth": encoded("wrong")}}}))
         self.assertIn("refuses the credentials", self.refused_pull(image))
+        logins.write_text(json.dumps({"auths": {host: {"auth": encoded("wrong")}}, "credHelpers": {host: "missing"}}))
+        self.assertIn("docker-credential-missing", self.refused_pull(image))
         logins.write_text(json.dumps({"auths": {host: {"auth": encoded(PASSWORD)}}}))
         self.assertIn("already has", self.daemon.troupe("update", self.launch("private", image)).stdout)
         files = [self.daemon.home / "trouped.out", *(self.daemon.dir / "database").rglob("*"), *(self.daemon.dir / "logs").rglob("*")]

@@ -46,7 +46,7 @@ class NetworksTest(OvnTest):
         tenant = self.tenant()
         tenant.network("net")
         peer = tenant.launch("peer", "net", "m1")
-        import_application(tenant.daemon, "app", script=f"ping -c1 -W9 {peer.name}; echo MTU $(cat /sys/class/net/eth0/mtu); {SERVE}")
+        import_application(tenant.daemon, "app", script=f"ping -4 -c1 -W9 {peer.name}; echo MTU $(cat /sys/class/net/eth0/mtu); {SERVE}")
         body = tenant.instance("app", "net", start=True, source={"type": "image", "alias": "app"})
         tenant.must("POST", "/1.0/instances?target=m2", body)
         output = eventually(lambda: "MTU 1442" in (text := tenant.troupe("logs", body["name"]).stdout) and text, "its output")

@@ -74,7 +74,7 @@ constexpr parameter parameters[] = {
     {"after", "string", "Start after this operation ID or event number"},
     {"after-name", "string", "Start after this name, or after PROJECT/NAME with all-projects", "after"},
     {"after-cursor", "string", "Start at the cursor of an earlier reply", "after"},
-    {"wait", "boolean", "If there is no output, reply only when some has come, or after 20 seconds"},
+    {"wait", "bool", "If there is no output, reply only when some has come, or after 20 seconds"},
     {"before", "integer", "Only the events below this number"},
     {"until", "time", "Only the events at or before this time"},
     {"types", "string", "Event types, separated by commas", "type"},

@@ -14,7 +14,6 @@
 namespace troupe::oci {
 namespace {
 
-
 constexpr size_t properties_bytes_max = 128 << 10, volumes_max = 32;
 
 tl::unexpected<error> bad_config(const std::string& why) { return fail(fault::invalid, "The image's config " + why); }

@@ -45,7 +45,7 @@ void replace_all(std::string& text, std::string_view what, std::string_view by) 
 } // namespace
 
 std::string registry_host(std::string_view server) {
-  server.remove_prefix(server.find("//") + 2);
+  if (auto slashes = server.find("//"); slashes != server.npos) server = server.substr(slashes + 2);
   auto host = lower(server.substr(0, server.find('/')));
   return host == "index.docker.io" || host == "registry-1.docker.io" ? "docker.io" : host;
 }

@@ -157,7 +157,7 @@ void add_nics(settings& out, const boot_plan& plan) {
 void add_application(settings& out) {
   constexpr item items[] = {
       {"lxc.init.cmd", launch::program_path},
-      {"lxc.cap.drop", "sys_boot"},     // only the daemon can start it again
+      {"lxc.cap.drop", "sys_boot"},    // only the daemon can start it again
       {"lxc.console.buffer.size", ""}, // at a stop, liblxc would replace the log by this buffer
       {"lxc.console.rotate", "1"},
       {"lxc.sysctl.net.ipv4.ip_unprivileged_port_start", "0"},

@@ -829,6 +829,10 @@ class Api(Routes):
         """Check an instance's NICs and their networks."""
         return cast("list[m.NetworkFinding]", await self._send("GET", f"/1.0/instances/{part(name)}/network-doctor", None, {"project": project}, {}))
 
+    async def get_instance_output(self, name: str, *, after: str | None = None, project: str | None = None, wait: bool | None = None) -> m.InstanceOutput:
+        """Read the console log piece by piece."""
+        return cast("m.InstanceOutput", await self._send("GET", f"/1.0/instances/{part(name)}/output", None, {"after": after, "project": project, "wait": wait}, {}))
+
     async def post_instance_rebuild(self, name: str, body: m.RebuildInstance | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None, trash: bool | None = None) -> Started:
         """Rebuild an instance from an image."""
         return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/rebuild", body, {"project": project, "trash": trash}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
@@ -916,6 +920,14 @@ class Api(Routes):
     async def put_instance_uefi_vars(self, name: str, body: m.UefiVariables | None = None, *, if_match: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.Empty:
         """Replace a stopped VM's UEFI variables."""
         return cast("m.Empty", await self._send("PUT", f"/1.0/instances/{part(name)}/uefi-vars", body, {"project": project}, {"If-Match": if_match, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
+
+    async def post_instance_update(self, name: str, body: m.UpdateApplication | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> Started:
+        """Update an application container to a new image, and roll back if it fails."""
+        return cast("Started", await self._send("POST", f"/1.0/instances/{part(name)}/update", body, {"project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
+
+    async def plan_post_instance_update(self, name: str, body: m.UpdateApplication | None = None, *, idempotency_key: str | None = None, traceparent: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_plan: str | None = None, x_troupe_if_version: int | None = None, project: str | None = None) -> m.OperationPlan:
+        """Update an application container to a new image, and roll back if it fails."""
+        return cast("m.OperationPlan", await self._send("POST", f"/1.0/instances/{part(name)}/update", body, {"plan": True, "project": project}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Plan": x_troupe_if_plan, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_instance_usage(self, name: str, *, project: str | None = None, range: str | None = None) -> m.UsageHistory:
         """Get an instance's past usage."""
@@ -1824,6 +1836,22 @@ class Api(Routes):
     async def get_storage_pool_volume_backup_export(self, name: str, type: str, volume: str, backup: str, *, project: str | None = None, target: str | None = None) -> bytes:
         """Download a volume backup."""
         return cast("bytes", await self._send("GET", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/backups/{part(backup)}/export", None, {"project": project, "target": target}, {}))
+
+    async def delete_storage_pool_volume_files(self, name: str, type: str, volume: str, *, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, path: str | None = None, project: str | None = None, target: str | None = None) -> m.Empty:
+        """Delete a file or an empty directory in a volume."""
+        return cast("m.Empty", await self._send("DELETE", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/files", None, {"path": path, "project": project, "target": target}, {"X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
+
+    async def get_storage_pool_volume_files(self, name: str, type: str, volume: str, *, path: str | None = None, project: str | None = None, target: str | None = None) -> bytes | list[str]:
+        """Download a file of a volume, or list a directory."""
+        return cast("bytes | list[str]", await self._send("GET", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/files", None, {"path": path, "project": project, "target": target}, {}))
+
+    async def head_storage_pool_volume_files(self, name: str, type: str, volume: str, *, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, path: str | None = None, project: str | None = None, target: str | None = None) -> Mapping[str, str]:
+        """Get the type, owner and mode of a volume's file as X-LXD headers."""
+        return cast("Mapping[str, str]", await self._send("HEAD", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/files", None, {"path": path, "project": project, "target": target}, {"X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
+
+    async def post_storage_pool_volume_files(self, name: str, type: str, volume: str, body: bytes | None = None, *, gid: int | None = None, mode: str | None = None, modify_perm: str | None = None, type_: str | None = None, uid: int | None = None, write: str | None = None, x_troupe_if_id: str | None = None, x_troupe_if_version: int | None = None, path: str | None = None, project: str | None = None, target: str | None = None) -> m.Empty:
+        """Write a file, directory or symbolic link in a volume."""
+        return cast("m.Empty", await self._send("POST", f"/1.0/storage-pools/{part(name)}/volumes/{part(type)}/{part(volume)}/files", body, {"path": path, "project": project, "target": target}, {"X-LXD-gid": gid, "X-LXD-mode": mode, "X-LXD-modify-perm": modify_perm, "X-LXD-type": type_, "X-LXD-uid": uid, "X-LXD-write": write, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
     async def get_storage_pool_volume_snapshots(self, name: str, type: str, volume: str, *, project: str | None = None, recursion: int | None = 1, target: str | None = None) -> list[m.VolumeSnapshotSpec]:
         """List a volume's snapshots."""

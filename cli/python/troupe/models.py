@@ -707,6 +707,11 @@ InstanceConsole = TypedDict("InstanceConsole", {
     "type": str,
     "width": int,
 }, total=False)
+InstanceOutput = TypedDict("InstanceOutput", {
+    "cursor": str,
+    "data": str,
+    "skipped": bool,
+}, total=False)
 InstancePostTarget = TypedDict("InstancePostTarget", {
     "certificate": str,
     "operation": str,
@@ -1766,6 +1771,10 @@ UefiVariablesVariable = TypedDict("UefiVariablesVariable", {
     "data": str,
     "digest": str,
     "timestamp": str,
+}, total=False)
+UpdateApplication = TypedDict("UpdateApplication", {
+    "source": "InstanceSource",
+    "timeout": int,
 }, total=False)
 UpdateInstance = TypedDict("UpdateInstance", {
     "architecture": str,

@@ -48,7 +48,9 @@ std::string telling_value(const config_key& row) {
                                                                {&forms::user_key, "root:gh:me"}};
   if (!row.choices.empty()) return std::string{row.choices.substr(row.choices.rfind(' ') + 1)};
   if (row.key == "health.http") return "http://localhost/";
-  if (row.key.starts_with("health.") && !values.contains(row.form)) return "7";
+  if (row.key == "oci.dns.nameservers") return "192.0.2.1";
+  if (row.key == "oci.hosts") return "x=192.0.2.1";
+  if (matches_key("health. oci. boot.autorestart.", row.key) && !values.contains(row.form)) return "7";
   if (row.key == "limits.memory.hotplug") return "true";
   if (row.form == &forms::boolean && row.fallback == "true") return "false";
   auto value = values.contains(row.form) ? values.at(row.form) : "x"; // the other forms are names

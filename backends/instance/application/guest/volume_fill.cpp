@@ -16,10 +16,23 @@ namespace fs = std::filesystem;
 
 constexpr const char *partial_copy = ".troupe-copying", *complete_copy = ".troupe-copied";
 
+bool is_mount_point(const fs::path& path) {
+  struct statx facts {};
+  return statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, 0, &facts) == 0 &&
+         (facts.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+}
+
+/// Whether it exists only because another disk is mounted at or below it.
+bool leads_only_to_mounts(const fs::path& path) {
+  return is_mount_point(path) ||
+         (fs::is_directory(fs::symlink_status(path)) && access(path.c_str(), R_OK | X_OK) == 0 && !fs::is_empty(path) &&
+          std::ranges::all_of(fs::directory_iterator{path}, leads_only_to_mounts));
+}
+
 // Once an application has run, it owns the volume, and may hold locks on it.
 bool needs_filling(const fs::path& volume) {
   return fs::exists(volume / complete_copy) || std::ranges::all_of(fs::directory_iterator{volume}, [](auto& entry) {
-           return entry.path().filename() == partial_copy ||
+           return entry.path().filename() == partial_copy || leads_only_to_mounts(entry) ||
                   (entry.path().filename() == "lost+found" && fs::is_empty(entry));
          });
 }
@@ -44,14 +57,28 @@ outcome<void> copy_from_image(const fs::path& volume, int directory) {
   return {};
 }
 
-outcome<void> move_copy_up(const fs::path& volume) {
-  for (const auto& entry : std::vector<fs::path>{fs::directory_iterator{volume / complete_copy}, {}}) {
-    if (fs::exists(fs::symlink_status(volume / entry.filename())))
+outcome<void> copy_owner_and_mode(const fs::path& from, const fs::path& to) {
+  struct stat facts {};
+  if (lstat(from.c_str(), &facts) != 0 || lchown(to.c_str(), facts.st_uid, facts.st_gid) != 0 ||
+      chmod(to.c_str(), facts.st_mode & 07777) != 0)
+    return fail_errno(errno, "Cannot set the owner of " + to.string());
+  return {};
+}
+
+outcome<void> merge_copy(const fs::path& copy, const fs::path& into) {
+  for (const auto& entry : std::vector<fs::path>{fs::directory_iterator{copy}, {}}) {
+    const auto target = into / entry.filename();
+    if (!fs::exists(fs::symlink_status(target)))
+      fs::rename(entry, target);
+    else if (is_mount_point(target))
+      fs::remove_all(entry);
+    else if (fs::is_directory(fs::symlink_status(target)) && fs::is_directory(fs::symlink_status(entry)))
+      TRY(copy_owner_and_mode(entry, target).and_then([&] { return merge_copy(entry, target); }));
+    else
       return fail(fault::already_exists,
                   "The volume has a file in the place of " + entry.string() + "; delete one of them");
-    fs::rename(entry, volume / entry.filename());
   }
-  fs::remove(volume / complete_copy);
+  fs::remove(copy);
   return {};
 }
 
@@ -64,7 +91,7 @@ outcome<void> fill_empty_volume(const std::string& path) try {
   if (flock(directory.get(), LOCK_EX) != 0 && errno != EBADF)
     return fail_errno(errno, "Cannot lock the volume at " + path);
   if (needs_filling(volume) && !fs::exists(volume / complete_copy)) TRY(copy_from_image(volume, directory.get()));
-  return fs::exists(volume / complete_copy) ? move_copy_up(volume) : outcome<void>{};
+  return fs::exists(volume / complete_copy) ? merge_copy(volume / complete_copy, volume) : outcome<void>{};
 } catch (const fs::filesystem_error& problem) {
   return fail_errno(problem.code().value(), "Cannot fill the volume at " + path);
 }
