@@ -1,5 +1,6 @@
 #include "actors/operations/operation_view.hpp"
 #include "actors/records/lifecycle_event.hpp"
+#include "actors/records/members.hpp"
 #include "actors/records/records.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"
@@ -64,6 +65,12 @@ bool ended_long_ago(std::string_view bytes, int64_t now) {
   return now - ended >= shown_ns;
 }
 
+// The end of a removed member's operation never arrives.
+bool is_abandoned(const snapshot& records, std::string_view id, std::string_view bytes) {
+  const auto member = member_in_id(id);
+  return member != 0 && !is_over(state_of(operation_record::from_bytes(bytes))) && !find_member(records, member);
+}
+
 // Keys are UUIDv7, so the newest come last; only what runs or has just ended is looked at.
 void list_present(operation_list& list, const snapshot& records) {
   auto now = now_ns();
@@ -74,7 +81,8 @@ void list_present(operation_list& list, const snapshot& records) {
   }
   records.scan_from(table::operations, first_id_of(now - 3'600'000'000'000),
                     [&](std::string_view id, std::string_view bytes) {
-                      if (!running.contains(id) && !ended_long_ago(bytes, now)) list.add(bytes);
+                      if (!running.contains(id) && !ended_long_ago(bytes, now) && !is_abandoned(records, id, bytes))
+                        list.add(bytes);
                       return true;
                     });
 }
