@@ -64,7 +64,7 @@ def podman_side(ends, home, image):
     podman = ["podman", "--root", home / "podman", "--runroot", home / "podman-run", "--network-config-dir", home / "podman-networks", "--storage-driver", "overlay"]
     run(*podman, "network", "create", "--subnet", "10.98.2.0/24", "bench")
     ends.callback(run, *podman, "network", "rm", "-f", "-t", "0", "bench", check=False)
-    start = [*podman, "run", "-d", "--network", "bench", "--ulimit", "host"]
+    start = [*podman, "run", "-d", "--network", "bench", "--ulimit", "nofile=1024", "--ulimit", "nproc=4096"]
     run(*start, image, timeout=600)  # keeps the bridge, as the others do
     bridge = run(*podman, "network", "inspect", "bench", "--format", "{{.NetworkInterface}}").stdout.strip()
     return bridge, "10.98.2", None, lambda address, hwaddr: [*start, "--name", "web", "--ip", address, "--mac-address", hwaddr, image], [*podman, "rm", "-f", "-t", "0", "web"]
@@ -81,7 +81,9 @@ def main(ends):
     sides = {"troupe": lxd_side(BIN / "troupe", daemon)}
     if Incus.is_installed() and has_incus_with_oci():
         sides["incus"] = incus_side(ends, home, registry)
-    if shutil.which("podman"):
+    if not os.path.exists("/sys/fs/cgroup/cgroup.controllers"):
+        print("podman is left out, because crun refuses hybrid cgroups", file=sys.stderr)
+    elif shutil.which("podman"):
         sides["podman"] = podman_side(ends, home, image)
     for number in range(ROUNDS + 1):
         for name, side in sides.items():
