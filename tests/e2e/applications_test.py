@@ -18,9 +18,9 @@ class Applications(RegistryTest):
 
     def test_it_runs_as_the_image_says_unless_the_user_says_otherwise(self):
         show = layer({"bin/show": '#!/bin/sh\necho "$$|$(id -u) $(id -G)|$PWD|$HOME|$A|${E-unset}|$#:$1" >/dev/stdout\n'})
-        name = self.launch("says", self.registry.push("says", show, Entrypoint=["show"], Cmd=["it's one", ""], User="app", WorkingDir="/work/here", Env=["A= a\n'b", "E="]))
+        name = self.launch("says", self.registry.push("says", show, Entrypoint=["show"], Cmd=["it's one", ""], User="app", WorkingDir="/srv/here", Env=["A= a\n'b", "E="]))
         self.await_exit(name)
-        self.assertEqual(self.output(name), "1|1000 1001 44|/work/here|/home/app| a\n'b||2:it's one\n")
+        self.assertEqual(self.output(name), "1|1000 1001 44|/srv/here|/home/app| a\n'b||2:it's one\n")
         self.assertEqual([key for key in self.instance(name)["config"] if not key.startswith(("image.", "volatile."))], [])
         for keys, line in ((["oci.command=mine", "oci.user=7:extra", "oci.cwd=/tmp", "environment.A=own"], "1|7 44|/tmp|/|own||1:mine\n"),
                            (["oci.command=", "oci.entrypoint=/bin/show"], "|0:\n")):
