@@ -14,7 +14,7 @@
 
 namespace troupe {
 
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(update_plan, project, name, id, from, to, snapshot, was_running, timeout,
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(update_plan, project, name, id, from, to, snapshot, was_running, timeout, volumes,
                                    other_disks, to_trash, origin)
 
 namespace {
@@ -89,6 +89,15 @@ private:
     return job_.run(role::operations, begin_saga{copy}, on_cancel::cancel);
   }
 
+  // A snapshot leaves out a volume that another instance has attached since the plan.
+  outcome<void> check_snapshot() const {
+    auto taken = load<schema::SnapshotSpec>(job_.records(), table::snapshots,
+                                            snapshot_key(plan_.project, plan_.name, plan_.snapshot));
+    if (taken && taken->read([](auto s) { return joined(to_vector(s.getAttachedVolumes()), ", "); }) == plan_.volumes)
+      return {};
+    return fail(fault::precondition, "The instance's volumes have changed since the plan, so it keeps its image");
+  }
+
   outcome<void> replace_root(const envelope<schema::RebuildInstance>& rebuild) {
     auto taken = message<schema::SnapshotsPost>::make([&](schema::SnapshotsPost::Builder post) {
       post.setName(plan_.snapshot);
@@ -97,7 +106,7 @@ private:
     });
     if (plan_.was_running) TRY(job_.step({"stop", "Stop the application"}, [&] { return change_state("stop"); }));
     TRY(job_.step({"snapshot", "Snapshot the instance and its volumes"}, [&] {
-      return request<schema::SnapshotsPost>({taken, rebuild.head});
+      return request<schema::SnapshotsPost>({taken, rebuild.head}).and_then([&] { return check_snapshot(); });
     }));
     return job_.step({"switch", "Switch to the new image"}, [&] { return request(rebuild); });
   }

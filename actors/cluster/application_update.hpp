@@ -27,6 +27,7 @@ struct update_plan {
   std::string snapshot;
   bool was_running = false;
   uint32_t timeout = 0;
+  std::string volumes = {};     // the disks that a rollback restores
   std::string other_disks = {}; // that a rollback does not restore
   bool to_trash = false;        // whether a rollback keeps what it overwrites
   config_map origin = {};       // the keys to change, if only the image's tag or registry is new

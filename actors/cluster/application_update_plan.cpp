@@ -173,6 +173,7 @@ outcome<job_request> plan_job(const snapshot& records, const update_application&
   if (!has_changed) plan.origin = changed_origin(config_in(spec), image.properties);
   if (has_changed) plan.snapshot = free_snapshot_name(records, plan);
   auto disks = has_changed ? TRY(disks_of_snapshot(records, spec, plan, head)) : config_map{};
+  plan.volumes = disks["volumes"];
   plan.other_disks = disks["other_disks"];
   plan.to_trash = disks["trash"] == "true";
   plan.timeout = update.request.body.read([](auto post) { return post.getTimeout(); });

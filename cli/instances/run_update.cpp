@@ -67,6 +67,11 @@ outcome<void> run_update(const invocation& call) {
   auto plan = TRY(on.at.change("POST", on.url(path + "/update", "plan=true"), body));
   if (!plan.value("possible", false))
     return fail(fault::invalid, plan.value("/restrictions/0/message"_json_pointer, ""));
+  // Whoever may edit the instance can choose it, but it is pulled with the caller's credentials.
+  if (call.text("IMAGE").empty() && config.contains("image.oci.server"))
+    std::cout << "Source: "
+              << printable(config.value("image.oci.server", "") + '/' + config.value("image.oci.reference", ""))
+              << '\n';
   const bool is_same = plan["consequences"].empty(), is_done = plan["steps"].empty();
   if (is_same)
     std::cout << there.name << " already has this image"

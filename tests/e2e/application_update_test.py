@@ -1,6 +1,8 @@
 """`troupe update` switches to a tag's new image, and goes back with the data if the application fails."""
 
 import json
+import os
+import signal
 import unittest
 
 from identities import free_port
@@ -38,6 +40,7 @@ class Updates(RegistryTest):
         self.release(2, Volumes={"/data": {}, "/more": {}})
         plan = self.daemon.troupe("update", self.name, "--dry-run").stdout
         self.assertRegex(plan, "(?s)Changed defaults: environment, volumes\n.*present data: /more\n.*a rollback restores: volume-data\n")
+        self.assertIn(f"Source: https://{self.registry.host}/{self.repository}\n", plan)
         self.assertIn("Nothing was changed", self.refusal("update", self.name))
         self.release(3, Volumes={"/data": {}, "/more": {}})
         self.assertIn("have changed since the plan", self.refusal("update", self.name, "--plan", plan.split()[-1]))
@@ -126,6 +129,19 @@ class Updates(RegistryTest):
         self.assertIn("keeps its present data", other.troupe("restore", self.name, snapshot).stderr)
         other.troupe("restore", self.name, snapshot, "--disk-volumes", "all-exclusive")
         self.assertEqual(other.troupe("storage", "volume", "file", "pull", "default", f"{volume}/starts", "-").stdout, "1\n")
+
+    def test_it_does_not_switch_if_the_snapshot_lacks_a_planned_volume(self):
+        troupe, other = self.daemon.troupe, self.launch("other", "busybox")
+        troupe("config", "set", self.name, "oci.stop_signal=SIGCONT", "oci.stop_timeout=600")  # the stop waits for this test
+        pid, volume = self.daemon.get(f"/1.0/instances/{self.name}/state")["pid"], self.instance(self.name)["devices"]["volume-data"]["source"]
+        self.release("bad", then="exit 1")
+        operation = self.begin()
+        eventually(lambda: any(context.get("to") == "Stopping" for _, context in self.events(self.name)), "the stop")
+        troupe("storage", "volume", "attach", "default", volume, other, "/mnt")
+        os.kill(pid, signal.SIGTERM)
+        ended = json.dumps(self.daemon.request("GET", f"{operation}/wait")[1])
+        self.assertEqual(self.state(), "1 user: 1 1")
+        self.assertIn("volumes have changed since the plan", ended)
 
     def test_the_bus_updates_and_reads_the_output(self):
         self.release(2)
