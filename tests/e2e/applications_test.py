@@ -66,6 +66,13 @@ class Applications(RegistryTest):
             troupe("stop", "-f", running)
             self.assertIn("exclusive volume", self.refusal("start", first, second))
 
+    def test_a_link_in_a_volume_is_not_taken_for_an_interrupted_copy(self):
+        name = self.launch("link", self.with_volume)
+        self.daemon.troupe("config", "device", "add", name, "cache", "disk", "source=tmpfs:", "path=/run/data/cache")
+        self.sh(name, "mkdir /own; echo kept >/own/cache; ln -s /own /run/data/.troupe-copied")
+        self.daemon.troupe("restart", "-f", name)
+        self.assertEqual(self.sh(name, "cat /own/cache"), "kept")
+
     def test_a_volume_with_a_mount_inside_is_filled(self):
         files = layer({"data/": {"uid": 1000}, "data/conf/": {"uid": 7}, "data/conf/kept": "kept", "data/conf/cache/hidden": ""})
         name = self.daemon.name("nested")

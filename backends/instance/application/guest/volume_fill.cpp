@@ -5,6 +5,7 @@
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
+#include <algorithm>
 #include <filesystem>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -29,9 +30,12 @@ bool leads_only_to_mounts(const fs::path& path) {
           std::ranges::all_of(fs::directory_iterator{path}, leads_only_to_mounts));
 }
 
+// Another container that has the volume could plant a link to this one's files.
+bool has_complete_copy(const fs::path& volume) { return fs::is_directory(fs::symlink_status(volume / complete_copy)); }
+
 // Once an application has run, it owns the volume, and may hold locks on it.
 bool needs_filling(const fs::path& volume) {
-  return fs::exists(volume / complete_copy) || std::ranges::all_of(fs::directory_iterator{volume}, [](auto& entry) {
+  return has_complete_copy(volume) || std::ranges::all_of(fs::directory_iterator{volume}, [](auto& entry) {
            return entry.path().filename() == partial_copy || leads_only_to_mounts(entry) ||
                   (entry.path().filename() == "lost+found" && fs::is_empty(entry));
          });
@@ -90,8 +94,8 @@ outcome<void> fill_empty_volume(const std::string& path) try {
   auto directory = TRY(open_path(volume, O_RDONLY | O_DIRECTORY));
   if (flock(directory.get(), LOCK_EX) != 0 && errno != EBADF)
     return fail_errno(errno, "Cannot lock the volume at " + path);
-  if (needs_filling(volume) && !fs::exists(volume / complete_copy)) TRY(copy_from_image(volume, directory.get()));
-  return fs::exists(volume / complete_copy) ? merge_copy(volume / complete_copy, volume) : outcome<void>{};
+  if (needs_filling(volume) && !has_complete_copy(volume)) TRY(copy_from_image(volume, directory.get()));
+  return has_complete_copy(volume) ? merge_copy(volume / complete_copy, volume) : outcome<void>{};
 } catch (const fs::filesystem_error& problem) {
   return fail_errno(problem.code().value(), "Cannot fill the volume at " + path);
 }
