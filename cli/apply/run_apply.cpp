@@ -36,8 +36,9 @@ outcome<change_request> request_of_files(const invocation& call) {
   auto files = TRY(read_input_files(paths));
   if (std::ranges::any_of(files, compose::is_compose_file)) return compose_request(call, files);
   auto document = TRY(joined_document(files, paths));
-  if (call.flag("--name") || !call.all("--env-file").empty() || !call.all("--profile").empty())
-    return call.misuse("--name, --env-file and --profile are only for Compose files");
+  if (call.flag("--name") || call.flag("--adopt") || call.flag("--ignore-unsupported") ||
+      !call.all("--env-file").empty() || !call.all("--profile").empty())
+    return call.misuse("--name, --env-file, --profile, --adopt and --ignore-unsupported are only for Compose files");
   auto on = TRY(chosen_server(call));
   return change_request{std::move(on), "/1.0/apply", {{"document", document}}};
 }

@@ -46,7 +46,7 @@ constexpr unread_rule unread_rules[] = {
      "it is for Docker Swarm", "replicated"},
     {"services.deploy.restart_policy", "delay window", harmless, "restarts have Troupe's own back-off"},
     {"services.healthcheck", "start_interval", harmless, "the server chooses the times of the first probes"},
-    {"services.depends_on", "restart", harmless, "an apply restarts no instance"},
+    {"services.depends_on", "restart", harmless, "an apply restarts only the services that it changes"},
     {"services.ports", "name app_protocol mode", harmless, "a proxy device has no such option", "host ingress"},
     {"services.networks", "link_local_ips driver_opts", needed, "a NIC has no such option"},
     {"services.volumes", "consistency", harmless, "it has no effect on Linux"},

@@ -155,6 +155,8 @@ class Compose(RegistryTest):
         text = "services: {a: {image: $IMAGE, privileged: true, read_only: true}}"
         self.assertRegex(self.refused(text), "Warning: services.a.read_only: .*\nUnsupported: services.a.privileged: ")
         self.assertIn("create instance", self.apply(self.stack("refused", text), "diff", "--ignore-unsupported").stdout)
+        for flag in ("--adopt", "--ignore-unsupported"):
+            self.assertIn("only for Compose files", self.daemon.troupe("apply", flag, "-f", "-", stdin="name: plain", check=False).stderr)
         other = self.launch("other", "busybox")
         self.assertIn("is not part of this stack", self.refused(f"services: {{a: {{image: $IMAGE, container_name: {other}}}}}"))
 
