@@ -153,6 +153,7 @@ class RunningMoves(Pair):
     def test_an_idle_source_with_the_socket_of_a_proxy_is_deleted(self):
         name = self.launched("idle")
         self.near.lxc("config", "device", "add", name, "p", "proxy", "bind=instance", "listen=unix:/root/s.sock", "connect=tcp:127.0.0.1:9")
+        eventually(lambda: "nameserver" in self.read(name, "etc/resolv.conf", self.near), "the last write of the guest's boot")
         self.copy_with_uuid(name, {})
         self.assertEqual(self.stop_and_delete(name), "")
 
