@@ -109,8 +109,10 @@ void check_capabilities(const section& added) {
   for (const auto& one : added.items()) {
     auto name = upper(one.text());
     if (name.starts_with("CAP_")) name.erase(0, name.find('_') + 1);
-    if (has_word("ALL SYS_MODULE SYS_RAWIO SYS_TIME SYSLOG MAC_ADMIN AUDIT_CONTROL BPF PERFMON", name))
+    if (has_word("ALL SYS_RAWIO SYS_TIME SYSLOG MAC_ADMIN AUDIT_CONTROL BPF PERFMON", name))
       one.refuse(name + " acts on the host, which an unprivileged container cannot");
+    else if (name == "SYS_MODULE") // images of VPNs list it in case the host lacks their module
+      one.warn("the container cannot load kernel modules; load those that it needs on the host");
     else if (has_word("SYS_ADMIN SYS_NICE SYS_RESOURCE IPC_LOCK MKNOD", name))
       one.warn(name + " applies only within the container's user namespace and limits");
   }

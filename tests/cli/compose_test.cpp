@@ -121,6 +121,12 @@ TEST_CASE_METHOD(compose_scene, "Each key that is not converted is named", "[com
   CHECK(keys_named_in(found.warnings) == "services.web.logging ");
 }
 
+TEST_CASE_METHOD(compose_scene, "A capability for the host is refused, unless the host can stand in", "[compose]") {
+  auto found = with("cap_add: [NET_ADMIN, cap_sys_module, SYS_TIME]").value().found;
+  CHECK(keys_named_in(found.warnings) == "services.web.cap_add[1] ");
+  CHECK(keys_named_in(found.unsupported) == "services.web.cap_add[2] ");
+}
+
 TEST_CASE_METHOD(compose_scene, "An invalid value of a service is refused with its key", "[compose]") {
   for (std::string keys : {"ports: ['1-2:1-3']", "ports: 80", "volumes: ['v:/v']", "volumes: [':/v']", "networks: [n]",
                            "depends_on: [db]", "mem_limit: much", "restart: maybe", "env_file: none", "extends: web",
