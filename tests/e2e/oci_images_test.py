@@ -79,6 +79,11 @@ class Images(RegistryTest):
         self.assertIn("64 GiB", self.refused_pull(self.registry.image("wrong:huge")))
         self.assertIn("no such image", self.refused_pull(self.registry.image("missing")))
 
+    def test_a_registry_that_is_down_is_not_blamed_on_the_images_name(self):
+        said = self.refused_pull(f"docker:127.0.0.1:{free_port()}/app")
+        self.assertIn("connection refused", said)
+        self.assertNotIn("parsing", said)
+
     def test_a_rate_limit_is_named(self):
         class Limited(http.server.BaseHTTPRequestHandler):
             def do_GET(self):

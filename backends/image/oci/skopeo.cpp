@@ -124,6 +124,8 @@ error skopeo::failure_of(std::string complaint) const {
   if (auto at = complaint.rfind(start); at != complaint.npos) complaint.erase(0, at + start.size());
   replace_all(complaint, "\\\"", "\"");
   replace_all(complaint, "\\n", " ");
+  if (auto end = complaint.find("\": "); complaint.starts_with("Error parsing image name") && end != complaint.npos)
+    complaint.erase(0, end + 3); // skopeo says that of any failure to reach the image
   auto says = [text = lower(complaint)](std::initializer_list<const char*> phrases) {
     return std::ranges::any_of(phrases, [&](const char* phrase) { return text.find(phrase) != text.npos; });
   };
