@@ -3,6 +3,7 @@
 import unittest
 
 from identities import free_port
+from oci_registry import SERVE, RegistryTest
 from troupe_e2e import DaemonTest
 from ui_stage import WebServer, need_browser, play
 
@@ -46,6 +47,13 @@ class Pages(DaemonTest):
 
     def test_the_commands_do_the_same(self):
         play("commands.mjs", self.daemon)
+
+
+class Applications(RegistryTest):
+    def test_one_is_launched_from_a_registry(self):
+        need_browser()
+        self.registry.push("team/shop:2", script=f"httpd -h /etc -p 0.0.0.0:80; echo the shop is open; {SERVE}")
+        play("applications.mjs", self.daemon, registry=self.registry.host, port=free_port())
 
 
 class FreshServer(DaemonTest):

@@ -18,7 +18,8 @@ const registry = "registry";
 function registryImage(reference: string) {
   const [, host = "docker.io", name] = /^(?:([^/]*[.:][^/]*|localhost)\/)?(.+)$/.exec(reference.trim()) ?? [];
   if (!name) return undefined;
-  const entry: CatalogEntry = { aliases: [name], fingerprint: "", type: "container", size: 0, properties: {} };
+  const os = name.replace(/^.*\/|[:@].*$/g, ""); // suggests the instance's name
+  const entry: CatalogEntry = { aliases: [name], fingerprint: "", type: "container", size: 0, properties: { os } };
   return { server: `https://${host}`, protocol: "oci", entry };
 }
 
