@@ -149,6 +149,18 @@ class Applications(RegistryTest):
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/cgi-bin/peer") as reply:
             self.assertEqual(reply.read().decode().strip(), self.daemon.address(name))
 
+    def test_an_acl_applies_from_its_first_packet(self):
+        troupe, acl = self.daemon.troupe, self.daemon.name("only80")
+        server = self.launch("guarded", self.plain, "-c", f"oci.command=sh -c 'httpd -h /etc; httpd -h /etc -p 81; echo up; {SERVE}'")
+        self.await_output(server, "up")
+        troupe("network", "acl", "create", acl)
+        troupe("network", "acl", "rule", "add", acl, "egress", "action=allow", "protocol=tcp", "destination_port=80")
+        script = f"for port in 81 80; do timeout 5 wget -qO/dev/null {server}:$port/group 2>/dev/null && echo $port; done"
+        for word, options, reached in (("free", (), "81\n80\n"), ("limited", ("-d", f"eth0,security.acls={acl}"), "80\n")):
+            client = self.launch(word, self.plain, "-c", f"oci.command=sh -c '{script}'", *options)
+            self.await_exit(client)
+            self.assertEqual(self.output(client), reached)
+
     def test_its_output_is_followed_across_rotations_and_stays_bounded(self):
         name = self.launch("logs", self.plain)
         follower = self.enterContext(subprocess.Popen([BIN / "troupe", "logs", "-f", name], env=self.daemon.env, stdout=subprocess.PIPE))
