@@ -143,10 +143,10 @@ void clear_host_of(const expansion& last, const std::string& table) {
   release_hardware_of(table);
 }
 
-outcome<forwarder_ptr> start_forwarder(services& with, const live_instance& who, const std::string& name,
-                                       const config_map& device, std::function<void()> ended) {
-  host_change change{.who = who, .to = {{}, {{name, device}}}};
-  return device_type_of(device).start_helper({with, change, change.to, name}, std::move(ended));
+outcome<forwarder_ptr> start_forwarder(services& with, const live_instance& who, const expansion& live,
+                                       const std::string& name, std::function<void()> ended) {
+  host_change change{.who = who, .to = live};
+  return device_type_of(live.devices.at(name)).start_helper({with, change, change.to, name}, std::move(ended));
 }
 
 } // namespace troupe

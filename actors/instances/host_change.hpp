@@ -27,7 +27,7 @@ void clear_host_of(const expansion& last, const std::string& table);
 
 inline bool has_forwarder(const config_map& device) { return device_type_of(device).has_helper(device); }
 /// Starts or adopts the helper process of one device of a container. Blocks. `ended` is called on the loop's thread.
-outcome<forwarder_ptr> start_forwarder(services& with, const live_instance& who, const std::string& name,
-                                       const config_map& device, std::function<void()> ended);
+outcome<forwarder_ptr> start_forwarder(services& with, const live_instance& who, const expansion& live,
+                                       const std::string& name, std::function<void()> ended);
 
 } // namespace troupe

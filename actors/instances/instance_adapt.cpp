@@ -22,6 +22,7 @@
 #include "backends/instance/id_maps.hpp"
 
 #include <algorithm>
+#include <atomic>
 #include <caf/event_based_actor.hpp>
 
 namespace troupe {
@@ -131,22 +132,27 @@ void locate_and_change(const instance_ptr& me, host_change what, std::function<v
   ask<mount_reply>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
 }
 
+// A change of the devices must see the new process, or it would leave it running.
 void run_forwarder_again(const instance_ptr& me, uint64_t life, const std::string& device) {
-  if (me->adapting) // it may have ended because another takes its place
-    return after_change(me, [me, life, device] { run_forwarder_again(me, life, device); });
-  auto at = me->live.devices.find(device);
-  if (life != me->life || !is_up(*me) || at == me->live.devices.end() || !has_forwarder(at->second)) return;
-  auto tell = restarts_forwarders(me, life);
-  inside_instance(
-      me->self, me->with, me->key(),
-      [&with = me->with, who = live_instance_of(*me), device, config = at->second, tell] {
-        return start_forwarder(with, who, device, config, [tell, device] { tell(device); });
-      },
-      [me, life, device, tell](outcome<forwarder_ptr> started) {
-        if (!started) warn_not_applied(me, "Cannot restart device " + device, started.error());
-        if (started && life == me->life) me->forwarding[device] = std::move(*started);
-        if (!started) tell(device);
-      });
+  between_adaptations(me, [me, life, device](const std::function<void()>& done) {
+    auto at = me->live.devices.find(device);
+    if (life != me->life || !is_up(*me) || at == me->live.devices.end() || !has_forwarder(at->second)) return done();
+    // A process that cannot listen both fails the start and ends.
+    auto retry = [restart = restarts_forwarders(me, life), device, is_due = std::make_shared<std::atomic<bool>>()] {
+      if (!is_due->exchange(true)) restart(device);
+    };
+    inside_instance(
+        me->self, me->with, me->key(),
+        [&with = me->with, who = live_instance_of(*me), live = me->live, device, retry] {
+          return start_forwarder(with, who, live, device, retry);
+        },
+        [me, life, device, retry, done](outcome<forwarder_ptr> started) {
+          if (!started) warn_not_applied(me, "Cannot restart device " + device, started.error());
+          if (started && life == me->life) me->forwarding[device] = std::move(*started);
+          if (!started) retry();
+          done();
+        });
+  });
 }
 
 } // namespace

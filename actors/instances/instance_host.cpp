@@ -40,6 +40,7 @@ void warn_of(const instance_ptr& me, const std::vector<pid_t>& hanging) {
 void clear_host(const instance_ptr& me) {
   ++me->clearing;
   me->forwarding.clear(); // proxies end with the instance's init
+  resolve_warning(me->with, warnings::not_applied, me->project, me->url());
   end_nic_upkeep(*me);
   detach_nics(me, possible_nics(*me));
   on_blocking_thread(

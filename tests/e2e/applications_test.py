@@ -1,12 +1,15 @@
 """An application container runs as its image says, and keeps its data."""
 
+import contextlib
+import os
+import signal
 import subprocess
 import unittest
 import urllib.request
 
 from identities import free_port
 from oci_registry import SERVE, RegistryTest, layer, symlink
-from troupe_e2e import BIN, eventually
+from troupe_e2e import BIN, eventually, run
 
 
 class Applications(RegistryTest):
@@ -146,8 +149,19 @@ class Applications(RegistryTest):
         name, port = self.launch("port", self.registry.push("port", peer, script=f"httpd -h /www -p 0.0.0.0:80; echo up; {SERVE}")), free_port()
         self.daemon.lxc("config", "device", "add", name, "web", "proxy", f"listen=tcp:127.0.0.1:{port}", "connect=tcp:0.0.0.0:80")
         self.await_output(name, "up")
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/cgi-bin/peer") as reply:
-            self.assertEqual(reply.read().decode().strip(), self.daemon.address(name))
+
+        def seen_peer():
+            with contextlib.suppress(OSError), urllib.request.urlopen(f"http://127.0.0.1:{port}/cgi-bin/peer") as reply:
+                return reply.read().decode().strip()
+        self.assertEqual(seen_peer(), self.daemon.address(name))
+        self.daemon.stop()
+        self.daemon.start()
+        os.kill(int(run("pgrep", "-f", f"troupe-proxy {self.daemon.dir} .*:{port} ").stdout), signal.SIGKILL)
+        self.assertEqual(eventually(seen_peer, "another forwarder"), self.daemon.address(name))
+        self.daemon.stop()
+        self.daemon.start()
+        self.daemon.lxc("config", "device", "remove", name, "web")
+        self.assertIsNone(seen_peer())
 
     def test_an_acl_applies_from_its_first_packet(self):
         troupe, acl = self.daemon.troupe, self.daemon.name("only80")

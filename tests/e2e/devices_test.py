@@ -2,7 +2,9 @@
 runs. A row that nobody here proves fails."""
 
 import contextlib
+import datetime
 import glob
+import itertools
 import json
 import os
 import pathlib
@@ -760,6 +762,27 @@ class DevicesTest(DaemonTest):
             connection.sendall(b"from-host\n")
 
     @proves("proxy", "nat")
+    def test_a_forwarder_that_cannot_listen_is_retried_one_at_a_time(self):
+        """Its exit races with the report of its failure, hence the many devices."""
+        self.serve_inside(7001, "again")
+        directory, names = self.folder("vanishing"), [f"again{number}" for number in range(10)]
+        for name in names:
+            self.add(name, "proxy", f"listen=unix:{directory}/{name}", "connect=tcp:127.0.0.1:7001")
+        away = directory.rename(directory.with_name("away"))
+        for pid in self.forwarders():
+            os.kill(pid, signal.SIGKILL)
+
+        def failures(name):
+            lines = (self.daemon.home / "trouped.out").read_text().splitlines()
+            return [datetime.datetime.fromisoformat(line.split()[0]).timestamp() for line in lines if f"Cannot restart device {name}:" in line]
+        eventually(lambda: all(len(failures(name)) >= 4 for name in names), "four attempts")
+        away.rename(directory)
+        for name in names:
+            self.assertGreater(min(later - earlier for earlier, later in itertools.pairwise(failures(name))), 0.9)
+            eventually(lambda: self.answers(lambda: self.ask(f"{directory}/{name}", family=socket.AF_UNIX)), "its answer")
+            self.remove(name)
+        self.assertEqual(self.forwarders(), [])
+
     def test_a_proxy_by_the_firewall(self):
         address = f"{self.daemon.subnet}.99"
         self.daemon.lxc("config", "device", "override", self.c, "eth0", f"ipv4.address={address}")
