@@ -108,9 +108,10 @@ outcome<void> check_request(schema::CreateInstance::Reader post, const snapshot&
 }
 
 // As a client says of what another server sends; the image itself need not be here.
-std::string sent_base_image(schema::InstanceSource::Reader source) {
-  auto base = view(source.getBaseImage());
-  return base.size() == 64 && base.find_first_not_of("0123456789abcdef") == base.npos ? std::string{base} : "";
+std::string sent_base_image(schema::CreateInstance::Reader post) {
+  auto base = text(post.getSource().getBaseImage());
+  if (base.empty()) base = to_map(post.getConfig())["volatile.base_image"];
+  return base.size() == 64 && base.find_first_not_of("0123456789abcdef") == base.npos ? base : "";
 }
 
 // A client that moves an instance sends its UUID along. One that copies it does not.
@@ -170,7 +171,7 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
     wanted.carried_over = true;
     out.comes = true;
     out.with_snapshots = !source.getInstanceOnly() && !source.getContainerOnly();
-    out.base_image = sent_base_image(source);
+    out.base_image = sent_base_image(post);
     out.live = comes_running(post);
     out.uuid = sent_uuid(post);
     out.moves = !out.uuid.empty() && !source.getRefresh(); // a refresh keeps the UUID, and the source
