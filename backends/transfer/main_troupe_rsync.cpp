@@ -72,6 +72,8 @@ int run_rsync(bool receives, option_list options) {
   // With --acls, rsync fails where a hard link replaces a directory of the base. Both sides have --checksum or neither
   // has, and given an attribute filter --xattrs carries the ACLs too.
   if (has(options, "--checksum") && has(options, "--xattrs")) std::erase(options, "--acls");
+  // Given twice, it also copies the attributes in which a guest's own `rsync --fake-super` keeps owners and modes.
+  if (has(options, "--xattrs")) options.emplace_back("--xattrs");
   std::vector<std::string> words{program};
   if (receives) {
     if (auto split = has(options, "--checksum") ? transfer::remove_extra_links() : outcome<void>{}; !split)

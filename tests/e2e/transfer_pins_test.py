@@ -17,21 +17,13 @@ from identities import Identity, free_port
 from migration_cases import Pulls
 from pair_e2e import Pair
 from stream import Stream
-from troupe_e2e import eventually
+from troupe_e2e import eventually, packers_of
 from volume_tree import add_small_image, differences, root_of, tree_of
 
 IN_USE = "in use by another operation"
 # user::rw-, user:7:r--, group::r--, mask::r--, other::---
 ACL = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in ((1, 6, -1), (2, 4, 7), (4, 4, -1), (16, 4, -1), (32, 0, -1)))
 PAST = {"expires_at": "2020-01-01T00:00:00Z"}
-
-
-def packers_of(daemon):
-    found = []
-    for thread in pathlib.Path(f"/proc/{daemon.process.pid}/task").iterdir():
-        with contextlib.suppress(OSError):
-            found += [int(pid) for pid in (thread / "children").read_text().split() if pathlib.Path(f"/proc/{pid}/comm").read_text() == "troupe-pack\n"]
-    return found
 
 
 class ConfirmingSource(ForeignSource):
@@ -325,6 +317,7 @@ class Pins(Pulls, Pair):
         with root_of(self.near, name) as root:
             os.setxattr(root / "root", "trusted.overlay.opaque", b"y")
             os.setxattr(root / "root", "trusted.troupe.maker", b"somebody")
+            os.setxattr(root / "root", "user.rsync.%stat", b"40755 0,0 1:1")
         self.copy(name)
         arrived = [tree_of(self.far, name)]
         for options in ((), ("--optimized-storage",)):
@@ -332,7 +325,19 @@ class Pins(Pulls, Pair):
             self.near.lxc("import", self.folder / "marks.tar.gz", restored)
             arrived.append(tree_of(self.near, restored))
             self.near.delete(restored)
-        self.assertEqual([tree["root"]["attributes"] for tree in arrived], [{"trusted.overlay.opaque": b"y"}] * 3)
+        self.assertEqual([tree["root"]["attributes"] for tree in arrived], [{"trusted.overlay.opaque": b"y", "user.rsync.%stat": b"40755 0,0 1:1"}] * 3)
+
+    def test_the_manifest_has_the_trusted_attributes_of_the_top_directory(self):
+        source, received = self.folder / "top", self.folder / "top-received"
+        for path, name in ((source, "trusted.new"), (received, "trusted.old")):
+            path.mkdir()
+            os.setxattr(path, name, b"1")
+            os.setxattr(path, "trusted.troupe.maker", path.name.encode())
+        (sender, sent), (receiver, taken) = start_rsync("describe", source, []), start_rsync("verify", received, [])
+        with sent, taken, concurrent.futures.ThreadPoolExecutor() as pool:
+            list(pool.map(relay, (sent, taken), (taken, sent)))
+        self.assertEqual((sender.wait(), receiver.wait()), (0, 0))
+        self.assertEqual({name: os.getxattr(received, name) for name in os.listxattr(received)}, {"trusted.new": b"1", "trusted.troupe.maker": b"top-received"})
 
     def test_what_a_running_guest_renames_before_the_manifest_keeps_its_acl(self):
         source, received = self.folder / "renaming", self.folder / "renamed"

@@ -196,6 +196,7 @@ outcome<void> send_manifest(int wire, bool changing, bool with_acls) {
   stream to{fdopen(wire, "w"), std::fclose};
   if (!to) return failed("send", "the manifest");
   put_field(to.get(), changing ? changing_tree : stable_tree);
+  TRY(put_attributes(to.get(), ".", S_IFDIR, false));
   tree_digest digest;
   auto walked = walk(changing, [&](const char* path, const struct stat& facts) {
     auto added = changing ? outcome<void>{} : digest.add(path, facts);
@@ -213,6 +214,7 @@ outcome<void> send_manifest(int wire, bool changing, bool with_acls) {
 outcome<void> apply_manifest(int wire, bool with_acls) {
   stream from{fdopen(wire, "r"), std::fclose};
   if (!from) return failed("receive", "the manifest");
+  TRY(remove_trusted_attributes("."));
   tree_digest digest;
   auto walked = walk(false, [&](const char* path, const struct stat& facts) {
     return digest.add(path, facts).and_then([&] { return remove_trusted_attributes(path); });
@@ -230,7 +232,7 @@ outcome<void> apply_manifest(int wire, bool with_acls) {
 }
 
 outcome<size_t> count_trusted_attributes() {
-  size_t count = 0;
+  size_t count = TRY(carried_names(".", false)).size();
   auto walked = walk(true, [&](const char* path, const struct stat&) {
     return carried_names(path, false).map([&](const std::vector<std::string>& names) { count += names.size(); });
   });
