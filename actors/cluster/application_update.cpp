@@ -1,7 +1,10 @@
 #include "actors/cluster/application_update.hpp"
 
 #include "actors/images/image_change.hpp"
+#include "actors/instances/host_power.hpp"
 #include "actors/instances/instance.hpp"
+#include "actors/messaging/readiness.hpp"
+#include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/lifecycle_event.hpp"
@@ -29,12 +32,14 @@ public:
     if (fetch) TRY(job_.step({"download", "Download the image"}, [&] { return download(*fetch, rebuild.head->who); }));
     if (job_.is_cancelled()) return job_cancelled();
     auto switched = replace_root({rebuild.body, caller});
-    return switched ? check_or_roll_back() : give_up(switched.error());
+    return switched ? check_or_roll_back() : give_up_switch(switched.error());
   }
 
   outcome<void> resume() {
     if (plan_.from == plan_.to) return record_origin();
-    return present_image() == plan_.to ? check_or_roll_back() : give_up(job_interrupted().value());
+    if (present_image() == plan_.to) return check_or_roll_back();
+    return has_restored() ? end_rollback({fault::backend_failed, "The check has failed before the daemon's restart"})
+                          : give_up_switch(job_interrupted().value());
   }
 
 private:
@@ -49,6 +54,15 @@ private:
   outcome<void> request(envelope<Schema> what) {
     return job_.run(role::instances, letter_to_instance{to_instance{plan_.project, plan_.name}, std::move(what)},
                     on_cancel::finish);
+  }
+
+  /// For the way back, which a cancellation must not end. A backup or an export may be reading the instance.
+  outcome<void> when_not_busy(const std::function<outcome<void>()>& attempt) {
+    for (;; pause_for(std::chrono::seconds{2})) {
+      auto done = attempt();
+      if (done || done.error().code != fault::busy) return done;
+      job_.show("update_progress", "Waiting: " + done.error().message);
+    }
   }
 
   /// It succeeds if the instance has that state already.
@@ -121,7 +135,8 @@ private:
 
   outcome<void> start_and_check() {
     constexpr uint32_t seconds_with_probe = 600, seconds_without_probe = 10;
-    TRY(change_state("start"));
+    // After the host's boot, its pools or its member lease may come later.
+    TRY(job_.retry(std::chrono::minutes{10}, [&] { return change_state("start"); }));
     const auto boot = booted_at();
     const bool has_probe = !health().empty();
     const auto seconds = plan_.timeout > 0 ? plan_.timeout : has_probe ? seconds_with_probe : seconds_without_probe;
@@ -143,16 +158,28 @@ private:
   }
 
   // Clients may have written to the new version, so what the restore overwrites goes to the trash.
-  outcome<void> roll_back(const error& why) {
+  outcome<void> restore_snapshot() {
     auto keeping = bound_header(job_.head->who);
     keeping->to_trash = plan_.to_trash;
     auto restore = message<schema::UpdateInstance>::make([&](schema::UpdateInstance::Builder put) {
       put.setRestore(plan_.snapshot);
       put.setRestoreDiskVolumesMode("all-exclusive");
     });
-    TRY(change_state("stop", true));
-    TRY(request<schema::UpdateInstance>({restore, keeping}));
-    return announce("instance-update-rolled-back", {{"reason", why.message}});
+    return when_not_busy([&] {
+      return change_state("stop", true).and_then([&] { return request<schema::UpdateInstance>({restore, keeping}); });
+    });
+  }
+
+  bool has_restored() const {
+    return std::ranges::any_of(children_of_job(job_), [](const operation_record& child) {
+      return child.read([](auto op) { return op.getKind() == "instance.restore"; }) && outcome_of(child);
+    });
+  }
+
+  // The stop at a shutdown of the host is no failure of the application. The job then ends here with the daemon, and
+  // checks again when it is resumed.
+  void pause_while_host_shuts_down() const {
+    job_.with.ready->commits.wait_until([&] { return !job_.records().get(table::meta, gone_down_key); });
   }
 
   outcome<void> check_or_roll_back() {
@@ -162,17 +189,31 @@ private:
     else if (plan_.was_running)
       passed = job_.step({"check", "Start and check the application"}, [&] { return start_and_check(); });
     if (passed) return announce("instance-image-updated");
-    if (auto back = roll_back(passed.error()); !back)
+    pause_while_host_shuts_down();
+    if (auto back = restore_snapshot(); !back)
       return fail(back.error().code, passed.error().message + ". The rollback to snapshot " + plan_.snapshot +
                                          " has failed too: " + back.error().message +
                                          ". Restore that snapshot with its volumes");
-    auto except = plan_.other_disks.empty() ? "" : ", except for the disks " + plan_.other_disks;
-    return give_up({passed.error().code,
-                    passed.error().message + ". The update was rolled back to snapshot " + plan_.snapshot + except});
+    return end_rollback(passed.error());
+  }
+
+  outcome<void> end_rollback(error why) {
+    auto announced = announce("instance-update-rolled-back", {{"reason", why.message}});
+    why.message += ". The update was rolled back to snapshot " + plan_.snapshot;
+    if (!plan_.other_disks.empty()) why.message += ", except for the disks " + plan_.other_disks;
+    if (!announced) why.message += ". Its event was not stored: " + announced.error().message;
+    return give_up(std::move(why));
+  }
+
+  outcome<void> give_up_switch(error why) {
+    if (job_.records().get(table::snapshots, snapshot_key(plan_.project, plan_.name, plan_.snapshot)))
+      why.message += ". The image was not changed, so the snapshot " + plan_.snapshot + " can be deleted";
+    return give_up(std::move(why));
   }
 
   outcome<void> give_up(error why) {
-    if (auto started = plan_.was_running ? change_state("start") : outcome<void>{}; !started)
+    auto start = [&] { return change_state("start"); };
+    if (auto started = plan_.was_running ? when_not_busy(start) : outcome<void>{}; !started)
       why.message += ". The instance was not started again: " + started.error().message;
     return tl::unexpected{why};
   }

@@ -7,7 +7,7 @@ import unittest
 
 from identities import free_port
 from oci_registry import SERVE, RegistryTest
-from troupe_e2e import Daemon, eventually
+from troupe_e2e import Daemon, eventually, packers_of
 
 CHECK = {"Test": ["CMD-SHELL", "test -e /dev/shm/ready"], "Interval": 10**9, "Retries": 1, "StartPeriod": 60 * 10**9}
 
@@ -124,7 +124,9 @@ class Updates(RegistryTest):
         troupe("stop", self.name)
         self.assertIn("does not go along", self.refusal("move", self.name, "other:"))
         troupe("storage", "volume", "copy", f"default/{volume}", f"other:default/{volume}")
+        image = self.instance(self.name)["config"]["volatile.base_image"]
         troupe("move", self.name, "other:", "--device", f"volume-data,source={volume}")
+        self.assertEqual(other.get(f"/1.0/instances/{self.name}")["config"]["volatile.base_image"], image)
         snapshot = other.get(f"/1.0/instances/{self.name}/snapshots")[0].split("/")[-1]
         self.assertIn("keeps its present data", other.troupe("restore", self.name, snapshot).stderr)
         other.troupe("restore", self.name, snapshot, "--disk-volumes", "all-exclusive")
@@ -141,7 +143,7 @@ class Updates(RegistryTest):
         os.kill(pid, signal.SIGTERM)
         ended = json.dumps(self.daemon.request("GET", f"{operation}/wait")[1])
         self.assertEqual(self.state(), "1 user: 1 1")
-        self.assertIn("volumes have changed since the plan", ended)
+        self.assertRegex(ended, "volumes have changed since the plan.*snapshot before-[0-9a-f]+ can be deleted")
 
     def test_the_bus_updates_and_reads_the_output(self):
         self.release(2)
@@ -156,10 +158,37 @@ class Updates(RegistryTest):
         self.assertIn("ephemeral", self.refusal("update", self.name, "--yes"))
         self.assertEqual(self.state(), "1 user: 1")
 
+    def test_a_shutdown_of_the_host_is_no_failure_of_the_new_version(self):
+        self.release(2, then=f"test ! -e /data/rows || touch /dev/shm/ready; {SERVE}")
+        operation = self.begin()
+        self.await_output(self.name, "started 2")
+        eventually(lambda: self.daemon.status(self.name) == "Running", "the end of the start")
+        self.sh(self.name, "echo new >/data/rows")
+        self.daemon.stop(signal.SIGPWR)
+        self.daemon.start()
+        self.assertEqual(self.daemon.get(f"{operation}/wait")["err"], "")
+        self.assertEqual((self.state(), self.sh(self.name, "cat /data/rows")), ("2 user: 1 2 2", "new"))
+
+    def test_a_rollback_waits_for_a_backup(self):
+        self.release("bad", then=f"dd if=/dev/urandom bs=1M count=4 >/filling; echo filled; {SERVE}")
+        operation = self.begin()
+        self.await_output(self.name, "filled")
+        self.daemon.request("POST", f"/1.0/instances/{self.name}/backups", {"compression_algorithm": "xz-9"})
+        packer = eventually(lambda: packers_of(self.daemon), "the packer")[0]
+        os.kill(packer, signal.SIGSTOP)
+        try:
+            os.kill(self.daemon.get(f"/1.0/instances/{self.name}/state")["pid"], signal.SIGKILL)
+            eventually(lambda: "in use by another operation" in json.dumps(self.daemon.get(operation)), "the refusal of the restore")
+        finally:
+            os.kill(packer, signal.SIGCONT)
+        self.assertIn("was rolled back", json.dumps(self.daemon.request("GET", f"{operation}/wait")[1]))
+        self.assertEqual(self.state(), "1 user: 1 1")
+
     def test_after_a_crash_it_ends_with_a_working_version(self):
         good = f"touch /dev/shm/ready; {SERVE}"
         for point, then, wanted in (("instance.update-image/stop/acted", good, "1"), ("instance.rebuild/committed", "exit 1", "1"),
-                                    ("instance.restore/committing", "exit 2", "1"), ("instance.update-image/switch/acted", good, "2")):
+                                    ("instance.restore/committing", "exit 2", "1"), ("instance.restore/committed", "exit 3", "1"),
+                                    ("instance.update-image/switch/acted", good, "2")):
             self.release(2, then=then)
             self.assertEqual(self.daemon.request("POST", "/internal/faults", {"arm": f"{point}=kill"})[0], 200)
             operation = self.begin()
@@ -167,6 +196,7 @@ class Updates(RegistryTest):
             self.daemon.start()
             ended = eventually(lambda: (found := self.daemon.get(operation))["status_code"] >= 200 and found, "the end of the update")
             self.assertEqual(ended["status"] == "Success", wanted == "2", json.dumps(ended))
+            self.assertEqual("was rolled back" in ended["err"], then != good, json.dumps(ended))
             self.assertRegex(self.state(), f"^{wanted} user:( 1)+ {wanted}$", point)
 
 
