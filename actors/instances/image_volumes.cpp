@@ -64,10 +64,20 @@ void join_saga(saga& plan, const saga& part, const admitted_instance& it) {
 
 } // namespace
 
-// An existing volume is never taken: it has the data of a former instance of that name.
+std::vector<std::string> volume_paths_on_root_disk(const config_map& config, const device_map& devices) {
+  auto out = declared_volumes(config);
+  std::erase_if(out, [&](const std::string& path) { return has_disk_for(devices, path); });
+  return out;
+}
+
+// An existing volume is never taken: it has the data of a former instance of that name. A copy in another project keeps
+// the name that its document or Compose file has for it.
 void image_volumes::add(const snapshot& records, wanted_volume volume, const std::string& device, instance_draft& to) {
   const auto home = home_of(records, to.project, feature::volumes);
-  volume.name = first_free_name(to.name.substr(0, 28) + '-' + word_for_path(volume.path), [&](const std::string& name) {
+  const bool changes_project =
+      !volume.source.empty() && home_of(records, volume.source_project, feature::volumes) != home;
+  const auto stem = changes_project ? volume.source : to.name.substr(0, 28) + '-' + word_for_path(volume.path);
+  volume.name = first_free_name(stem, [&](const std::string& name) {
     return records.get(table::custom_volumes, volume_place{home, volume.pool, name}.key()) ||
            std::ranges::count(all_, name, &wanted_volume::name) > 0;
   });

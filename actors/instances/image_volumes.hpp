@@ -6,6 +6,9 @@
 
 namespace troupe {
 
+/// The VOLUME paths of an application's image that none of these devices provides.
+std::vector<std::string> volume_paths_on_root_disk(const config_map& config, const device_map& devices);
+
 /// The custom volumes for the VOLUME paths of an application's image. They are created in the instance's saga.
 class image_volumes {
 public:

@@ -40,7 +40,7 @@ std::vector<std::string> going_along(json& one, const json& plan, const std::str
     if (is_part && effect["type"] == one["type"] && effect["action"] == one["action"])
       one["to_trash"] = effect["to_trash"];
     else if (is_image || (is_part && (effect["loses_data"] == true || effect["action"] == "stop")))
-      out.push_back(consequence_line(effect, usual_project));
+      if (auto line = consequence_line(effect, usual_project); std::ranges::count(out, line) == 0) out.push_back(line);
   }
   return out;
 }

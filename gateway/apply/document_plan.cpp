@@ -4,6 +4,7 @@
 #include "actors/records/project_homes.hpp"
 #include "actors/records/project_shares.hpp"
 #include "actors/records/versioned_ids.hpp"
+#include "gateway/apply/application_notes.hpp"
 #include "gateway/apply/applied_record.hpp"
 #include "gateway/apply/dependencies.hpp"
 #include "gateway/apply/document_records.hpp"
@@ -234,6 +235,8 @@ private:
       std::erase_if(changes,
                     [](const auto& one) { return one.before.is_null() && is_secret_value(one.path, one.after); });
     if (changes.empty()) return {};
+    if (value_at(fields, {"config", "image.type"}) == "oci" && entry.of.type == "instance")
+      std::ranges::move(application_notes(entry, live->metadata, changes), std::back_inserter(out_.notes));
     if (is_service(entry.values, fields) && can_stop(live->metadata) &&
         std::ranges::any_of(changes, [&](const auto& one) { return is_read_at_start(one, fields); })) {
       stops_.push_back(stop_of(entry.of));

@@ -118,7 +118,7 @@ class Compose(RegistryTest):
         troupe("storage", "create", "second", "dir")
         troupe("storage", "volume", "move", "default/kept", "second/kept")
         self.apply(name)
-        self.apply(declare("new"), "--prune", "--yes")
+        self.assertEqual(self.apply(declare("new"), "--prune", "--yes").stdout.count(f"    stop instance {name}-old"), 1)
         self.assertIn("Cannot run", self.apply(declare("new", more="command: missing"), check=False).stderr)
         self.assertEqual(self.sh(f"{name}-new", "cat /d/file"), "rows")
         troupe("copy", f"{name}-new", f"{name}-copy")
@@ -130,6 +130,28 @@ class Compose(RegistryTest):
         self.assertEqual(troupe("storage", "volume", "file", "pull", "second", "kept/file", "-").stdout, "rows\n")
         troupe("storage", "volume", "create", "default", "kept")
         self.assertIn("exists in the pools default, second", self.apply(name, check=False).stderr)
+
+    def test_a_service_is_copied_to_another_project_with_its_volume(self):
+        name, troupe = self.stack("copied", "services: {a: {image: $IMAGE, network_mode: none, volumes: ['d:/d']}}\nvolumes: {d: }"), self.daemon.troupe
+        self.apply(name)
+        self.sh(f"{name}-a", "echo rows >/d/file")
+        troupe("project", "create", "other", "features.profiles=false", "features.images=false")
+        troupe("copy", f"{name}-a", f"{name}-a", "--target-project", "other")
+        self.addCleanup(troupe, "apply", "--prune", "--yes", "--project", "other", "-f", "-", stdin=f"name: {name}")
+        self.apply(name, "--adopt", "--project", "other")
+        self.assertEqual(troupe("exec", "--project", "other", f"{name}-a", "cat", "/d/file").stdout, "rows\n")
+
+    def test_the_plan_says_what_happens_to_data_and_to_a_completed_job(self):
+        image = self.registry.push("data", Volumes={"/data": {}}).removeprefix("docker:")
+        text = f"services: {{a: {{image: '{image}', network_mode: none, command: 'true', volumes: ['d:/data']}}}}\nvolumes: {{d: , e: }}"
+        name = self.stack("notes", text)
+        self.assertNotIn("has completed", self.apply(name).stdout)
+        self.await_exit(f"{name}-a")
+        notes = lambda old, new: [line.split('" ', 1)[1] for line in self.apply(self.stack("notes", text.replace(old, new)), "diff").stdout.splitlines() if line.startswith("Note: ")]
+        left, job = f"no longer has the data of /data, which stays in the volume {name}_d", "has completed, and does not run again until you start it"
+        self.assertEqual(notes("'true'", "'false'"), [job])
+        self.assertEqual(notes("d:/data", "e:/data"), [left, job])
+        self.assertEqual(notes("'d:/data'", ""), [left, "gets no volume for /data, so that data goes to its root disk, and `troupe update` is refused", job])
 
     def test_a_dependency_that_fails_rolls_everything_back(self):
         image = self.registry.push("data", Volumes={"/data": {}}).removeprefix("docker:")

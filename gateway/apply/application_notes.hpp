@@ -1,0 +1,12 @@
+#pragma once
+
+#include "gateway/apply/change_set.hpp"
+
+namespace troupe {
+
+/// What the changed fields of an application container do not say: data that it no longer sees, data that an update
+/// would replace, and a completed job that does not run again. `live`: the instance, as a GET shows it.
+std::vector<std::string> application_notes(const declared_resource& entry, const nlohmann::json& live,
+                                           const field_changes& changes);
+
+} // namespace troupe
