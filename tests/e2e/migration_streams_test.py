@@ -74,6 +74,22 @@ class BtrfsToBtrfs(Copies, Kills, Pulls, Pair):
         self.far.lxc("storage", "volume", "import", "default", archive)
         self.assertEqual(there.stat().st_mtime, 1e9)
 
+    def test_setuid_bits_outlast_a_new_owner_and_sambas_acl_is_kept(self):
+        name, archive = self.name("setuid"), self.near.home / "setuid.tar"
+        self.near.lxc("storage", "volume", "create", "default", name)
+        tool = self.near.dir / f"storage-pools/default/custom/default_{name}/tool"
+        tool.touch()
+        os.setxattr(tool, "security.NTACL", b"samba")
+        for owner in (1, 2):
+            os.chown(tool, owner, owner)
+            tool.chmod(0o6755)
+            self.near.lxc("storage", "volume", "snapshot", "default", name)
+        for number, options in enumerate(((), ("--optimized-storage",))):
+            self.near.lxc("storage", "volume", "export", "default", name, archive, *options)
+            self.far.lxc("storage", "volume", "import", "default", archive, f"{name}{number}")
+            there = self.far.dir / f"storage-pools/default/custom/default_{name}{number}/tool"
+            self.assertEqual((there.stat().st_uid, there.stat().st_mode & 0o7777, os.getxattr(there, "security.NTACL")), (2, 0o6755, b"samba"), options)
+
     def test_a_container_with_subvolumes_inside_goes_by_rsync(self):
         name = self.stopped("nested")
         run("btrfs", "subvolume", "create", self.near.dir / f"storage-pools/default/containers/{name}/rootfs/root/inner")

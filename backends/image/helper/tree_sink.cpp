@@ -10,8 +10,8 @@
 namespace troupe::unpack {
 
 bool keeps_xattr(std::string_view name) noexcept {
-  return name.starts_with("user.") || name == "security.capability" || name == "system.posix_acl_access" ||
-         name == "system.posix_acl_default" || is_guests_trusted_attribute(name);
+  return name.starts_with("user.") || name == "security.capability" || name == "security.NTACL" ||
+         name == "system.posix_acl_access" || name == "system.posix_acl_default" || is_guests_trusted_attribute(name);
 }
 
 void own_by_daemon(std::string_view path, attributes& attrs) {

@@ -43,7 +43,8 @@ public:
   virtual outcome<void> finish() = 0;
 };
 
-/// Only attributes that belong to the container are kept: user.*, trusted.*, file capabilities and access lists.
+/// Only attributes that belong to the container are kept: user.*, trusted.*, file capabilities, and ACLs,
+/// also Samba's.
 bool keeps_xattr(std::string_view name) noexcept;
 
 /// templates/ and metadata.yaml are the daemon's: root's, and never executable or setuid.

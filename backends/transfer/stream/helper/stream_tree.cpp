@@ -98,6 +98,16 @@ outcome<void> drop_inherited_acls(int parent, const char* name, std::string_view
   return {};
 }
 
+// A new owner clears the setuid and setgid bits, and an incremental stream does not repeat an unchanged mode.
+bool change_owner(int parent, const char* name, const send_command& command) {
+  struct stat before {};
+  return fstatat(parent, name, &before, AT_SYMLINK_NOFOLLOW) == 0 &&
+         fchownat(parent, name, static_cast<uid_t>(command.owner), static_cast<gid_t>(command.group),
+                  AT_SYMLINK_NOFOLLOW) == 0 &&
+         ((before.st_mode & (S_ISUID | S_ISGID)) == 0 || S_ISLNK(before.st_mode) ||
+          fchmodat(parent, name, before.st_mode & 07777, 0) == 0);
+}
+
 } // namespace
 
 outcome<void> stream_tree::check(std::string_view path) const {
@@ -334,9 +344,7 @@ outcome<void> stream_tree::settle(const send_command& command) {
   }
   if (command.owner > id_max || command.group > id_max)
     return fail(fault::invalid, "The stream has a file whose owner is out of range, " + shown(command.path));
-  return done(fchownat(at->parent, at->name.c_str(), static_cast<uid_t>(command.owner),
-                       static_cast<gid_t>(command.group), AT_SYMLINK_NOFOLLOW) == 0,
-              "set the owner of", command.path);
+  return done(change_owner(at->parent, at->name.c_str(), command), "set the owner of", command.path);
 }
 
 outcome<void> stream_tree::finish() {
