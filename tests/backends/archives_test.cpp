@@ -181,6 +181,21 @@ TEST_CASE("the names of files, links and attributes come back byte for byte") {
   }
 }
 
+TEST_CASE("sparse files keep long names that are not UTF-8") {
+  shelf s;
+  make_volume(s.from);
+  auto path = [](const std::string& in, char last) { return in + "/rootfs/\xe9" + std::string(120, 'y') + last; };
+  for (char last : {'1', '2'}) {
+    spill(path(s.from, last), {&last, 1});
+    std::filesystem::resize_file(path(s.from, last), 1 << 20);
+  }
+  auto file = file_of("");
+  REQUIRE(pack_archive(backup_of(s.from), {"none"}, file, nullptr, nullptr).has_value());
+  SECTION("by our unpacker") { REQUIRE(s.take(file).has_value()); }
+  SECTION("by GNU tar") { run_tar({"--strip-components=2", "-C", s.into, "-x"}, file); }
+  for (char last : {'1', '2'}) CHECK((slurp(path(s.into, last)) == slurp(path(s.from, last))));
+}
+
 TEST_CASE("the ACLs of tar --acls are restored, and a grant without an ID is reported") {
   constexpr const char *access = "system.posix_acl_access", *inherited = "system.posix_acl_default";
   constexpr size_t grant_at = 12, grant_size = 8;

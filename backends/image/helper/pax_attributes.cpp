@@ -80,13 +80,16 @@ constexpr size_t tar_block = 512, size_field = 124, checksum_field = 148, type_f
 size_t whole_blocks(size_t size) { return (size + tar_block - 1) / tar_block * tar_block; }
 
 /// A record is "LENGTH KEY=VALUE\n", and the length counts its own digits.
-std::string plain_records(std::string_view records) {
+std::string corrected_records(std::string_view records, std::string_view path) {
   std::string out;
   while (!records.empty()) {
     const size_t key = records.find(' '), value = records.find('=');
     const size_t end = parse_number<size_t>(records.substr(0, key)).value();
     auto rest = unescaped_name(records.substr(key, value - key), only_libarchive_escapes);
-    rest += records.substr(value, end - value);
+    if (rest == " GNU.sparse.name")
+      rest.append("=").append(path) += '\n';
+    else
+      rest += records.substr(value, end - value);
     size_t length = rest.size();
     while (length != rest.size() + std::to_string(length).size()) ++length;
     out += std::to_string(length) + rest;
@@ -118,10 +121,10 @@ bool read_pax_attributes(archive_entry* from, attributes& into) {
   return add_text_acl(from, ARCHIVE_ENTRY_ACL_TYPE_ACCESS, "system.posix_acl_access", into) && has_default;
 }
 
-std::string with_plain_attribute_names(std::string_view header) {
+std::string corrected_pax_header(std::string_view header, std::string_view path) {
   assert(header.size() > tar_block && header[type_field] == 'x');
   const size_t size = parse_number<size_t>(header.substr(size_field, 11), 8).value();
-  std::string out{header.substr(0, tar_block)}, records = plain_records(header.substr(tar_block, size));
+  std::string out{header.substr(0, tar_block)}, records = corrected_records(header.substr(tar_block, size), path);
   set_size(out, records.size());
   records.resize(whole_blocks(records.size()));
   return out.append(records).append(header.substr(tar_block + whole_blocks(size)));

@@ -12,6 +12,7 @@ namespace troupe::unpack {
 bool read_pax_attributes(archive_entry* from, attributes& into);
 
 /// Rewrites the header of one entry, as libarchive wrote it, so that GNU tar reads its attributes' names correctly.
-std::string with_plain_attribute_names(std::string_view header);
+/// A sparse file gets its whole path, which libarchive cuts if it is long and not UTF-8.
+std::string corrected_pax_header(std::string_view header, std::string_view path);
 
 } // namespace troupe::unpack

@@ -133,8 +133,9 @@ outcome<void> tar_writer::write_header(archive_entry* header, const packed_entry
   const size_t begin = written_->size();
   auto r = archive_write_header(to_.get(), header);
   if (r != ARCHIVE_OK && r != ARCHIVE_WARN) return failed(entry.path); // a warning: the name is no UTF-8
-  if (!entry.xattrs.empty())
-    written_->replace(begin, std::string::npos, with_plain_attribute_names(std::string_view{*written_}.substr(begin)));
+  if (!entry.xattrs.empty() || archive_entry_sparse_count(header) > 0)
+    written_->replace(begin, std::string::npos,
+                      corrected_pax_header(std::string_view{*written_}.substr(begin), entry.path));
   return {};
 }
 
