@@ -1,10 +1,12 @@
 #include "backends/storage/pool_layout.hpp"
 
 #include "backends/host/replace_file.hpp"
+#include "backends/storage/btrfs/btrfs_quota.hpp"
 #include "backends/storage/btrfs/btrfs_subvolumes.hpp"
 #include "backends/storage/foreign_files.hpp"
 #include "backends/storage/pool_config.hpp"
 #include "backends/storage/volume_labels.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <algorithm>
@@ -299,8 +301,16 @@ std::string pool_layout::maker_of(const volume_id& id) const {
 outcome<void> pool_layout::mark(const std::string& volume, const std::string& maker) const {
   if (!can_mark()) return {};
   auto subvolume = maker.empty() ? "" : subvolume_uuid(volume);
-  if (set_attribute(volume, mark_name, maker) && set_attribute(volume, marked_subvolume_name, subvolume)) return {};
-  return fail_errno(errno, "Cannot mark the volume " + volume);
+  auto write_mark = [&] {
+    return set_attribute(volume, mark_name, maker) && set_attribute(volume, marked_subvolume_name, subvolume);
+  };
+  auto result = [&](bool is_marked) {
+    const int number = errno;
+    return is_marked ? outcome<void>{} : fail_errno(number, "Cannot mark the volume " + volume);
+  };
+  if (bool is_marked = write_mark(); is_marked || errno != EDQUOT) return result(is_marked);
+  const auto full = TRY(open_directory(volume));
+  return without_limit(full.get(), [&] { return result(write_mark()); });
 }
 
 bool pool_layout::bind_mark(const std::string& volume) const {

@@ -30,6 +30,32 @@ int turn_on(int subvolume) {
   return ioctl(subvolume, BTRFS_IOC_QUOTA_CTL, &control) == 0 ? 0 : errno;
 }
 
+/// None: the file system's quotas are off, or have no such item.
+template <class Item>
+std::optional<Item> quota_item(int subvolume, uint32_t type, uint64_t id) {
+  btrfs_ioctl_search_args search{};
+  auto& key = search.key;
+  key.tree_id = BTRFS_QUOTA_TREE_OBJECTID;
+  key.min_type = key.max_type = type;
+  key.min_offset = key.max_offset = id;
+  key.max_transid = ~uint64_t{0};
+  key.nr_items = 1;
+  if (ioctl(subvolume, BTRFS_IOC_TREE_SEARCH, &search) != 0 || key.nr_items != 1) return std::nullopt;
+  Item found;
+  std::memcpy(&found, search.buf + sizeof(btrfs_ioctl_search_header), sizeof found);
+  return found;
+}
+
+// The kernel can give up counting, for example when a large subvolume is deleted, and then enforces no limit until a
+// rescan. It reports that to nobody. A rescan runs in the background, and a refused one is asked for again next time.
+void rescan_if_inconsistent(int subvolume) {
+  auto status = quota_item<btrfs_qgroup_status_item>(subvolume, BTRFS_QGROUP_STATUS_KEY, 0);
+  const uint64_t flags = status ? le64toh(status->flags) : 0;
+  if ((flags & BTRFS_QGROUP_STATUS_FLAG_INCONSISTENT) == 0 || (flags & BTRFS_QGROUP_STATUS_FLAG_RESCAN) != 0) return;
+  btrfs_ioctl_quota_rescan_args whole{};
+  ioctl(subvolume, BTRFS_IOC_QUOTA_RESCAN, &whole);
+}
+
 } // namespace
 
 outcome<void> limit_subvolume(int subvolume, uint64_t bytes) {
@@ -37,6 +63,7 @@ outcome<void> limit_subvolume(int subvolume, uint64_t bytes) {
   if (!id_of(subvolume, id)) return fail_errno(errno, "Cannot identify the subvolume to limit");
   int error = set_limit(subvolume, id, bytes);
   if (are_off(error) && bytes == 0) return {};
+  if (error == 0 && bytes > 0) rescan_if_inconsistent(subvolume);
   if (are_off(error)) {
     if (error = turn_on(subvolume); error == 0) error = set_limit(subvolume, id, bytes);
   }
@@ -46,17 +73,21 @@ outcome<void> limit_subvolume(int subvolume, uint64_t bytes) {
 std::optional<uint64_t> subvolume_usage(int subvolume) noexcept {
   uint64_t id = 0;
   if (!id_of(subvolume, id)) return std::nullopt;
-  btrfs_ioctl_search_args search{};
-  auto& key = search.key;
-  key.tree_id = BTRFS_QUOTA_TREE_OBJECTID;
-  key.min_type = key.max_type = BTRFS_QGROUP_INFO_KEY;
-  key.min_offset = key.max_offset = id;
-  key.max_transid = ~uint64_t{0};
-  key.nr_items = 1;
-  if (ioctl(subvolume, BTRFS_IOC_TREE_SEARCH, &search) != 0 || key.nr_items != 1) return std::nullopt;
-  btrfs_qgroup_info_item found;
-  std::memcpy(&found, search.buf + sizeof(btrfs_ioctl_search_header), sizeof found);
-  return le64toh(found.rfer);
+  auto found = quota_item<btrfs_qgroup_info_item>(subvolume, BTRFS_QGROUP_INFO_KEY, id);
+  if (!found) return std::nullopt;
+  rescan_if_inconsistent(subvolume);
+  return le64toh(found->rfer);
+}
+
+outcome<void> without_limit(int subvolume, const std::function<outcome<void>()>& work) {
+  uint64_t id = 0;
+  auto limit =
+      id_of(subvolume, id) ? quota_item<btrfs_qgroup_limit_item>(subvolume, BTRFS_QGROUP_LIMIT_KEY, id) : std::nullopt;
+  if (!limit) return work();
+  if (int error = set_limit(subvolume, id, 0)) return fail_errno(error, "Cannot lift the size limit of the volume");
+  auto done = work();
+  int error = set_limit(subvolume, id, le64toh(limit->max_rfer));
+  return error == 0 ? done : fail_errno(error, "Cannot limit the size of the volume");
 }
 
 } // namespace troupe

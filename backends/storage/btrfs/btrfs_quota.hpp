@@ -3,6 +3,7 @@
 #include "messages/error.hpp"
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 
 namespace troupe {
@@ -12,7 +13,9 @@ namespace troupe {
 
 /// Limits the subvolume; the first limit on a file system turns its quotas on. 0: no limit.
 outcome<void> limit_subvolume(int subvolume, uint64_t bytes);
-/// None where the file system's quotas are off, or its numbers are being counted.
+/// None where the file system's quotas are off. This and a new limit restart a count that the kernel has given up.
 std::optional<uint64_t> subvolume_usage(int subvolume) noexcept;
+/// For a small write of the daemon's own to a subvolume that is full.
+outcome<void> without_limit(int subvolume, const std::function<outcome<void>()>& work);
 
 } // namespace troupe
