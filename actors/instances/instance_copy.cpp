@@ -4,6 +4,7 @@
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/instance_snapshot.hpp"
 #include "actors/instances/recorded_idmap.hpp"
+#include "actors/projects/instance_admission.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/instance_records.hpp"
@@ -13,6 +14,7 @@
 #include "backends/instance/qemu/guest_hardware.hpp"
 #include "messages/may_read.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/size.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <algorithm>
@@ -63,6 +65,25 @@ void read_settings(original& into, Reader from) {
   });
   into.devices = to_map(from.getDevices());
   into.notes = read_notes(from.getVolumeNotes());
+}
+
+// The files of a source that has grown would not fit into the copy's former size.
+outcome<void> grow_root(refreshing& to, const snapshot& records, const instance_data& me, const device_map& wanted) {
+  const std::string size{root_disk(wanted) ? get(*root_disk(wanted), "size") : ""};
+  if (to.size.empty() || parse_size(size).value_or(0) <= parse_size(to.size).value_or(0)) return {};
+  auto draft = to.record.read([&](schema::InstanceSpec::Reader is) {
+    instance_draft out{
+        me.project, me.name, me.type, to_vector(is.getProfiles()), to_map(is.getConfig()), to_map(is.getDevices()),
+        me.id()};
+    for (auto& [name, device] : expand(records, is).devices)
+      if (is_root(device)) (out.devices[name] = device)["size"] = size;
+    return out;
+  });
+  auto it = TRY(admit(records, to.plan->head->who, std::move(draft)));
+  it.bind(*to.plan);
+  to.record = changed(to.record, [&](schema::InstanceSpec::Builder b) { it.write(b, it.wanted().config); });
+  to.size = size;
+  return {};
 }
 
 } // namespace
@@ -137,7 +158,7 @@ snapshot_copy copy_snapshot(const snapshot& records, const project_facts& in, co
 }
 
 outcome<refreshing> begin_refresh(const instance_data& me, const std::shared_ptr<const header>& head,
-                                  config_map context) {
+                                  const device_map& wanted, config_map context) {
   auto records = me.with.db.read();
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
   if (!spec) return fail(fault::not_found, "Instance not found");
@@ -160,6 +181,7 @@ outcome<refreshing> begin_refresh(const instance_data& me, const std::shared_ptr
     fill(b.initConfig(static_cast<unsigned>(config.size())), config);
     b.setStateful(false);
   });
+  TRY(grow_root(out, records, me, wanted));
   commit.writes.push_back(put_record(me, out.record));
   commit.events.push_back(lifecycle_event(*head, "instance", me.name, "instance-updated", me.url(), context));
   add_replacement(*out.plan, me, out.pool, out.volume);
@@ -170,9 +192,11 @@ outcome<std::shared_ptr<saga>> plan_refresh(const instance_data& me, const envel
   return request.body.read([&](schema::CreateInstance::Reader post) -> outcome<std::shared_ptr<saga>> {
     auto source = post.getSource();
     auto records = me.with.db.read();
-    auto begun = begin_refresh(me, request.head, {{"refreshed_from", text(source.getSource())}});
-    if (!begun) return tl::unexpected{begun.error()};
     auto from = find_original(records, *request.head, source);
+    auto wanted = to_map(post.getDevices());
+    if (from && me.is_machine() && !root_disk(wanted)) wanted = from->devices; // its disk cannot be smaller
+    auto begun = begin_refresh(me, request.head, wanted, {{"refreshed_from", text(source.getSource())}});
+    if (!begun) return tl::unexpected{begun.error()};
     if (!from) return tl::unexpected{from.error()};
     auto in = find_project(records, me.project);
     if (auto good = from->snapshots.empty() ? outcome<void>{} : check_snapshots_allowed(in); !good)

@@ -52,9 +52,9 @@ struct refreshing {
   std::string pool, volume, size; // as steps name them
   spec_record record = {};        // that the commit writes
 };
-/// `context`: of the event. forbidden, wrong_state: it runs.
+/// The root disk grows to its size in `wanted`. `context`: of the event. forbidden, wrong_state: it runs.
 outcome<refreshing> begin_refresh(const instance_data& me, const std::shared_ptr<const header>& head,
-                                  config_map context = {});
+                                  const device_map& wanted, config_map context = {});
 
 /// An instance that is there becomes like the original again: its volume, and its snapshots. Its config stays.
 outcome<std::shared_ptr<saga>> plan_refresh(const instance_data& me, const envelope<schema::CreateInstance>& request);

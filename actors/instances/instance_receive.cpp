@@ -195,7 +195,7 @@ outcome<std::shared_ptr<saga>> plan_receive_again(const instance_data& me,
                                                   const envelope<schema::CreateInstance>& request) {
   return request.body.read([&](schema::CreateInstance::Reader post) -> outcome<std::shared_ptr<saga>> {
     auto source = post.getSource();
-    auto begun = begin_refresh(me, request.head);
+    auto begun = begin_refresh(me, request.head, to_map(post.getDevices()));
     if (!begun) return tl::unexpected{begun.error()};
     if (source.getLive())
       return fail(fault::unsupported, "Cannot combine --refresh with live migration; use --stateless");

@@ -166,7 +166,7 @@ constexpr argument copy_arguments[] = {source_arg,
                                        storage_arg,
                                        target_project_arg,
                                        instance_only_arg,
-                                       {"--refresh", kind::flag, "update an existing copy"},
+                                       {"--refresh", kind::flag, "update an existing copy on this server"},
                                        {"--allow-inconsistent", kind::flag, "continue if files change during the copy"},
                                        transfer_arg,
                                        member_arg};

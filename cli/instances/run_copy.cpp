@@ -124,6 +124,16 @@ outcome<void> require_named_volumes(const json& instance, const json& changes) {
   return {};
 }
 
+// The server keeps the configuration of a copy that it refreshes.
+outcome<void> change_refreshed(const invocation& call, const interrupt& stop, const copy_plan& plan) {
+  auto is_given = [&](const char* option) { return call.flag(option) || !call.all(option).empty(); };
+  if (std::ranges::none_of(std::array{"--config", "--device", "--profile", "--no-profiles", "--ephemeral"}, is_given))
+    return {};
+  const auto url = plan.to.url("/1.0/instances/" + percent_encoded(plan.name));
+  const auto copy = TRY(plan.to.at.until(stop).get(url)), changes = TRY(changes_of(call, copy));
+  return plan.to.at.change("PATCH", url, changes).map([](auto&&) {});
+}
+
 /// `options` are fields of the request to another server.
 outcome<void> copy(const invocation& call, const interrupt& stop, const copy_plan& plan, const json& instance,
                    bool moves, json options = json::object()) {
@@ -137,8 +147,8 @@ outcome<void> copy(const invocation& call, const interrupt& stop, const copy_pla
                       {"instance_only", instance_only},
                       {"refresh", call.flag("--refresh")},
                       {"allow_inconsistent", call.flag("--allow-inconsistent")}};
-    return do_task(plan.to, stop, "Copying " + plan.source, "POST", plan.to.url("/1.0/instances"), body)
-        .map([](auto&&) {});
+    TRY(do_task(plan.to, stop, "Copying " + plan.source, "POST", plan.to.url("/1.0/instances"), body));
+    return call.flag("--refresh") ? change_refreshed(call, stop, plan) : outcome<void>{};
   }
   if (call.flag("--refresh"))
     return fail(fault::unsupported, "--refresh is supported only between pools and projects of one server; use lxc");

@@ -81,6 +81,47 @@ class OnBtrfs(Sized, DaemonTest):
             thread.join()
         return answers
 
+    def test_a_copy_is_refreshed_from_a_source_that_has_outgrown_it(self):
+        name, copy = self.launch("growing", "-d", "root,size=20MiB"), self.daemon.name("outgrown")
+        self.addCleanup(self.daemon.delete, copy, check=False)
+        self.daemon.troupe("copy", name, copy)
+        self.daemon.lxc("config", "device", "set", name, "root", "size=100MiB")
+        written = self.daemon.exec(name, "sh", "-c", "dd if=/dev/urandom of=/big bs=1M count=40 conv=fsync 2>/dev/null; sync; md5sum /big").stdout
+        self.daemon.troupe("copy", name, copy, "--refresh")
+        volume = self.daemon.dir / "storage-pools/default/containers" / copy
+        self.assertIn(f" {20 << 20} ", run("btrfs", "qgroup", "show", "--raw", "-rf", volume).stdout)
+        self.daemon.troupe("copy", name, copy, "--refresh", "-d", "root,size=60MiB", "-c", "user.note=set")
+        self.assertEqual(self.daemon.get(f"/1.0/instances/{copy}")["config"]["user.note"], "set")
+        self.daemon.turn("start", copy)
+        self.assertEqual((self.daemon.exec(copy, "md5sum", "/big").stdout, self.fits(copy, 30)), (written, False))
+
+    def test_the_copy_of_a_vm_grows_with_its_source_within_the_projects_limit(self):
+        name, copy, troupe = self.daemon.name("vm"), self.daemon.name("vm-copy"), self.daemon.troupe
+        self.addCleanup(self.daemon.delete, name, check=False)
+        troupe("create", "--empty", "--vm", name, "-d", "root,size=40MiB")
+        troupe("project", "create", "standby", "features.profiles=false", "limits.disk=100MiB")
+        self.addCleanup(troupe, "project", "delete", "standby")
+        self.addCleanup(troupe, "delete", "--project", "standby", copy)
+        for client, size, fits in ((troupe, 40, True), (troupe, 60, True), (self.daemon.lxc, 80, True), (troupe, 200, False)):
+            troupe("config", "device", "set", name, "root", f"size={size}MiB")
+            done = client("copy", name, copy, "--refresh", "--target-project", "standby", check=False)
+            self.assertEqual((done.returncode == 0, "limit" in done.stderr), (fits, not fits), done.stderr)
+            disk = self.daemon.dir / f"storage-pools/default/virtual-machines/standby_{copy}/root.img"
+            recorded = self.daemon.get(f"/1.0/instances/{copy}?project=standby")["devices"]["root"]["size"]
+            self.assertEqual((disk.stat().st_size >> 20, recorded), (min(size, 80), f"{min(size, 80)}MiB"))
+
+    def test_a_count_that_the_kernel_has_given_up_is_repeated(self):
+        name, pool = self.launch("uncounted", "-d", "root,size=20MiB"), self.daemon.dir / "storage-pools/default"
+        run("btrfs", "quota", "rescan", "-w", pool)
+        group = "0/" + run("btrfs", "inspect-internal", "rootid", pool / "containers" / name).stdout.strip()
+        run("btrfs", "qgroup", "create", "1/1", pool)
+        run("btrfs", "qgroup", "assign", "--no-rescan", group, "1/1", pool, check=False)
+        is_inconsistent = lambda: "WARNING" in run("btrfs", "qgroup", "show", "--sync", pool).stderr
+        self.assertTrue(is_inconsistent())
+        self.daemon.get(f"/1.0/instances/{name}/state")
+        eventually(lambda: not is_inconsistent(), "the rescan")
+        self.assertFalse(self.fits(name, 40))
+
     def test_a_projects_disk_is_shared_out_exactly_by_parallel_creates_and_changes(self):
         project = self.daemon.name("disk")
         config = {"features.images": "false", "features.profiles": "false", "limits.disk": "100MiB"}
