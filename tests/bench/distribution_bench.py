@@ -3,9 +3,10 @@ a copy from btrfs to `dir`, an export and a publication with gzip, and the expor
 divided by ours. BENCH_ROOT names a tar of another root, and BENCH_COPIES puts the files into the image that many times.
 
 `unsynced` is what a sync of the host takes right after the reply, in milliseconds: the data that a power cut would have lost.
-`floor` is what no server can avoid: the image's SHA-256, which is sequential, and the synced write of the files' bytes as one file.
+`floor` is what no server can avoid: the image's SHA-256 beside its synced write, and the work of the kernel and libdeflate (tree_bench.cpp).
 `tools` is the same work by unsquashfs, cp and tar, with a sync."""
 
+import concurrent.futures
 import hashlib
 import json
 import os
@@ -21,7 +22,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 from bench_client import BenchDaemon, Client, Refused, Timings, report, status_kb  # noqa: E402
 from cloud_init_test import image_root, write_metadata  # noqa: E402
 from real_lxd import Incus, Lxd  # noqa: E402
-from troupe_e2e import run  # noqa: E402
+from troupe_e2e import BIN, run  # noqa: E402
 
 ROUNDS = int(os.environ.get("BENCH_ROUNDS", "3"))
 COPIES = int(os.environ.get("BENCH_COPIES", "1"))
@@ -105,17 +106,34 @@ class Baselines:
             run(*command, timeout=600 * COPIES)
             run("sync", "-f", into)
 
-    def round(self, form, archive):
+    def image_floor(self, form):
         with self.floor.time("sha256"):
             hashlib.sha256(form)
-        for name, place in (("write_to_btrfs", self.btrfs), ("write_to_dir", self.plain)):
+        os.sync()
+        with open(self.home / "image", "wb", buffering=0) as file, self.floor.time("store_image"), concurrent.futures.ThreadPoolExecutor() as beside:
+            beside.submit(hashlib.sha256, form)
+            file.write(form)
+            os.fsync(file.fileno())
+        (self.home / "image").unlink()
+
+    def tree_floor(self, mode, into, threads):
+        """Milliseconds. It reads a new snapshot, as a server does, whose files are not in the page cache."""
+        tree, twin, target = self.btrfs / "root", self.btrfs / f"twin-{mode}-{threads}", into / f"{mode}-{threads}"
+        run("btrfs", "subvolume", "snapshot", tree, twin)
+        target.mkdir()
+        return float(run(BIN / "bench_tree", mode, tree, twin, target, str(threads), timeout=600 * COPIES).stdout)
+
+    def round(self, form, archive):
+        self.image_floor(form)
+        for place in (self.btrfs, self.plain):
             place.mkdir()
-            megabytes = root_archive().stat().st_size * COPIES >> 20
-            self.synced(self.floor, name, place, "dd", "if=/dev/zero", f"of={place / 'bytes'}", "bs=1M", f"count={megabytes}")
+        run("btrfs", "subvolume", "create", self.btrfs / "root")
         (self.home / "export").write_bytes(archive)
-        self.synced(self.tools, "first_creation", self.btrfs, "unsquashfs", "-quiet", "-no-progress", "-dest", self.btrfs / "root", self.home / "rootfs")
+        self.synced(self.tools, "first_creation", self.btrfs, "unsquashfs", "-quiet", "-no-progress", "-force", "-dest", self.btrfs / "root", self.home / "rootfs")
         self.synced(self.tools, "copy_to_dir", self.plain, "cp", "-a", self.btrfs / "root", self.plain)
         self.synced(self.tools, "import", self.btrfs, "tar", "-xzf", self.home / "export", "-C", self.btrfs)
+        for mode, into in (("unpack", self.btrfs), ("pack", self.plain), ("copy", self.plain)):
+            self.floor.add(mode, min(self.tree_floor(mode, into, each * os.cpu_count()) for each in (1, 4)))
         for place in (self.btrfs, self.plain):
             shutil.rmtree(place)
 
