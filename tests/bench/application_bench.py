@@ -62,6 +62,8 @@ def incus_side(ends, home, registry):
 
 def podman_side(ends, home, image):
     podman = ["podman", "--root", home / "podman", "--runroot", home / "podman-run", "--network-config-dir", home / "podman-networks", "--storage-driver", "overlay"]
+    if not os.path.exists("/sys/fs/cgroup/cgroup.controllers"):
+        podman += ["--runtime", "runc"]  # crun refuses hybrid cgroups
     run(*podman, "network", "create", "--subnet", "10.98.2.0/24", "bench")
     ends.callback(run, *podman, "network", "rm", "-f", "-t", "0", "bench", check=False)
     start = [*podman, "run", "-d", "--network", "bench", "--ulimit", "nofile=1024", "--ulimit", "nproc=4096"]
@@ -81,9 +83,7 @@ def main(ends):
     sides = {"troupe": lxd_side(BIN / "troupe", daemon)}
     if Incus.is_installed() and has_incus_with_oci():
         sides["incus"] = incus_side(ends, home, registry)
-    if not os.path.exists("/sys/fs/cgroup/cgroup.controllers"):
-        print("podman is left out, because crun refuses hybrid cgroups", file=sys.stderr)
-    elif shutil.which("podman"):
+    if shutil.which("podman"):
         sides["podman"] = podman_side(ends, home, image)
     for number in range(ROUNDS + 1):
         for name, side in sides.items():
