@@ -206,7 +206,8 @@ private:
   }
 
   outcome<void> give_up_switch(error why) {
-    if (job_.records().get(table::snapshots, snapshot_key(plan_.project, plan_.name, plan_.snapshot)))
+    if (present_image() == plan_.from &&
+        job_.records().get(table::snapshots, snapshot_key(plan_.project, plan_.name, plan_.snapshot)))
       why.message += ". The image was not changed, so the snapshot " + plan_.snapshot + " can be deleted";
     return give_up(std::move(why));
   }
