@@ -3,7 +3,7 @@ a copy from btrfs to `dir`, an export and a publication with gzip, and the expor
 divided by ours. BENCH_ROOT names a tar of another root, and BENCH_COPIES puts the files into the image that many times.
 
 `unsynced` is what a sync of the host takes right after the reply, in milliseconds: the data that a power cut would have lost.
-`floor` is what no server can avoid: the image's SHA-256 beside its synced write, and the work of the kernel and libdeflate (tree_bench.cpp).
+`floor` is the bare work, not a strict lower bound: the image's SHA-256 beside its synced write, and the work of the kernel and libdeflate (tree_bench.cpp).
 `tools` is the same work by unsquashfs, cp and tar, with a sync."""
 
 import concurrent.futures
