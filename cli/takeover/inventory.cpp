@@ -3,6 +3,7 @@
 #include "cli/base/fields.hpp"
 #include "messages/boolean.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/io.hpp"
 #include "runtime/base/sha256.hpp"
 
 #include <filesystem>
