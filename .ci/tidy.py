@@ -22,6 +22,7 @@ from changes import changed_files
 BUILD = pathlib.Path("build/lint")
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "troupe" / "clang-tidy"
 BATCH_FILES = 12
+CHECKS_ALONE = not os.environ.get("CI")
 Flags = tuple[str, ...]
 
 
@@ -80,7 +81,7 @@ def tool() -> tuple[list[str], str]:
 
 
 def cache_entry(source: str, flags: Flags) -> pathlib.Path:
-    facts = (tool(), " ".join(flags).replace(os.getcwd(), "."), source, [(file, digest(file)) for file in sorted(inputs(source))])
+    facts = (tool(), CHECKS_ALONE, " ".join(flags).replace(os.getcwd(), "."), source, [(file, digest(file)) for file in sorted(inputs(source))])
     return CACHE / hashlib.sha256(repr(facts).encode()).hexdigest()
 
 
@@ -103,7 +104,7 @@ def findings_together(sources: list[str], flags: Flags) -> str:
 
 def errors_alone(source: str, flags: Flags) -> str:
     """A batch hides a missing include, until another run has other batches. CI has no time for this."""
-    if os.environ.get("CI"):
+    if not CHECKS_ALONE:
         return ""
     compiler = pathlib.Path(shutil.which("clang-tidy") or "clang-tidy").resolve().with_name("clang++")
     done = subprocess.run([compiler, *flags, "-w", "-fsyntax-only", "-fno-caret-diagnostics", source], capture_output=True, text=True, check=False)
