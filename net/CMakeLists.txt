@@ -10,6 +10,7 @@ troupe_library(net EXCEPT ${shared} USES troupe_addresses PkgConfig::nl OpenSSL:
 troupe_compile_fast(troupe_net)
 troupe_prelude(troupe_net base <messages/prelude.hpp>)
 target_include_directories(troupe_net SYSTEM PRIVATE ${nftables_INCLUDE_DIRS})
+target_link_options(troupe_net INTERFACE -Wl,--export-dynamic-symbol=nftnl_set_nlmsg_parse) # see firewall/nft.cpp
 
 # The forwarder of proxy devices: a process of its own for each, small.
 troupe_helper(troupe-proxy proxy/main_troupe_proxy.cpp proxy/helper/*.cpp USES troupe_addresses)

@@ -1,14 +1,18 @@
 #include "net/firewall/nft.hpp"
 
 #include "messages/try.hpp"
+#include "net/netlink.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <algorithm>
 #include <atomic>
 #include <dlfcn.h>
+#include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nfnetlink.h>
 #include <memory>
 #include <mutex>
 #include <nftables/libnftables.h>
+#include <span>
 #include <sys/prctl.h>
 
 // A function of the loaded library.
@@ -17,12 +21,27 @@
 namespace troupe {
 namespace {
 
+using library_handle = std::unique_ptr<void, int (*)(void*)>;
+
+library_handle open_nft(int flags) { return {dlopen("libnftables.so.1", RTLD_NOW | flags), dlclose}; }
+
 /// The first line of what nft complains about, "Error: Could not process rule: ...", without its place in the text.
 std::string first_line(const char* text) {
   std::string line{text == nullptr ? "" : text};
   line.resize(std::min(line.find('\n'), line.size()));
   auto error = line.find("Error: ");
   return error == line.npos ? line : line.substr(error + 7);
+}
+
+// A set's user data is a list of (type, length, value), in which nft notes the `typeof` expressions of keys and values.
+// The kernel's own types describe the set without them.
+void hide_typeof(nlmsghdr* set) {
+  constexpr uint8_t key_typeof = 3, data_typeof = 4, unknown = 0xff;
+  auto* attribute = nlmsg_find_attr(set, sizeof(nfgenmsg), NFTA_SET_USERDATA);
+  if (attribute == nullptr) return;
+  std::span bytes{static_cast<uint8_t*>(nla_data(attribute)), static_cast<size_t>(nla_len(attribute))};
+  for (size_t at = 0; at + 1 < bytes.size(); at += 2 + size_t{bytes[at + 1]})
+    if (bytes[at] == key_typeof || bytes[at] == data_typeof) bytes[at] = unknown;
 }
 
 class nft_context {
@@ -51,7 +70,7 @@ private:
     return {};
   }
 
-  std::unique_ptr<void, int (*)(void*)> library_{dlopen("libnftables.so.1", RTLD_NOW | RTLD_LOCAL), dlclose};
+  library_handle library_ = open_nft(RTLD_LOCAL);
   std::unique_ptr<nft_ctx, void (*)(nft_ctx*)> context_{nullptr, nullptr};
 };
 
@@ -96,3 +115,12 @@ const std::string& own_nft_name() {
 std::pair<uint32_t, uint32_t> own_nft_transactions() { return {transactions_committed, transactions_begun}; }
 
 } // namespace troupe
+
+// libnftables reads the sets of all tables before a transaction. Before version 1.1.4 it crashes at a `typeof` that
+// only a newer nft knows, such as that of a container in the host's network. The program exports this function, which
+// the library then calls in place of libnftnl's.
+extern "C" int nftnl_set_nlmsg_parse(nlmsghdr* message, void* set) {
+  troupe::hide_typeof(message);
+  auto caller = troupe::open_nft(RTLD_NOLOAD);
+  return reinterpret_cast<decltype(&nftnl_set_nlmsg_parse)>(dlsym(caller.get(), __func__))(message, set);
+}

@@ -1,8 +1,14 @@
 #include "net/bridge/bridge.hpp"
+#include "net/firewall/nft.hpp"
+#include "net/netlink.hpp"
 #include "tests/net/playground.hpp"
 #include "tests/support/catch.hpp"
 
+#include <arpa/inet.h>
 #include <atomic>
+#include <linux/netfilter.h>
+#include <linux/netfilter/nf_tables.h>
+#include <linux/netfilter/nfnetlink.h>
 #include <thread>
 
 using namespace troupe;
@@ -26,7 +32,47 @@ struct clean_table {
   ~clean_table() { CHECK(apply_firewall(table, {})); }
 };
 
+using attributes = std::vector<std::pair<int, std::string>>;
+
+std::string netfilter_message(int type, int flags, nfgenmsg header, const attributes& all = {}) {
+  std::unique_ptr<nl_msg, decltype(&nlmsg_free)> out{nlmsg_alloc_simple(type, NLM_F_REQUEST | flags), nlmsg_free};
+  REQUIRE(nlmsg_append(out.get(), &header, sizeof header, NLMSG_ALIGNTO) == 0);
+  for (auto& [name, bytes] : all) REQUIRE(nla_put(out.get(), name, static_cast<int>(bytes.size()), bytes.data()) == 0);
+  return {reinterpret_cast<char*>(nlmsg_hdr(out.get())), nlmsg_hdr(out.get())->nlmsg_len};
+}
+
+// What nft 1.1.7 writes for `add set inet other ports { type inet_service; }`: the key's typeof is a constant.
+void add_set_of_newer_nft() {
+  using namespace std::string_literals;
+  const nfgenmsg batch{AF_UNSPEC, NFNETLINK_V0, htons(NFNL_SUBSYS_NFTABLES)};
+  auto bytes =
+      netfilter_message(NFNL_MSG_BATCH_BEGIN, 0, batch) +
+      netfilter_message(NFNL_SUBSYS_NFTABLES << 8 | NFT_MSG_NEWSET, NLM_F_CREATE, {NFPROTO_INET, NFNETLINK_V0, 0},
+                        {{NFTA_SET_TABLE, "other\0"s},
+                         {NFTA_SET_NAME, "ports\0"s},
+                         {NFTA_SET_KEY_TYPE, "\0\0\0\15"s},
+                         {NFTA_SET_KEY_LEN, "\0\0\0\2"s},
+                         {NFTA_SET_ID, "\0\0\0\1"s},
+                         {NFTA_SET_USERDATA, "\0\4\2\0\0\0"
+                                             "\3\10"
+                                             "\0\4\4\0\0\0"
+                                             "\1\0"s}}) +
+      netfilter_message(NFNL_MSG_BATCH_END, 0, batch);
+  auto socket = netlink::open_socket(NETLINK_NETFILTER).value();
+  REQUIRE(nl_sendto(socket.get(), bytes.data(), bytes.size()) > 0);
+}
+
 } // namespace
+
+TEST_CASE("the firewall is written beside a set of a newer nft") {
+  clean_table cleaner;
+  REQUIRE(run({"nft", "add table inet other"}).code == 0);
+  add_set_of_newer_nft();
+  REQUIRE(apply_firewall(table, rules(plan_of("trnfw0", "20"))));
+  CHECK(has(ruleset(), "trnfw0"));
+  CHECK(has(ruleset(), "set ports {\n\t\ttype inet_service"));
+  CHECK(run_nft("delete table inet other"));
+}
 
 TEST_CASE("the table of a bridge has its NAT, services and forwarding") {
   clean_table cleaner;
