@@ -90,6 +90,20 @@ class BtrfsToBtrfs(Copies, Kills, Pulls, Pair):
             there = self.far.dir / f"storage-pools/default/custom/default_{name}{number}/tool"
             self.assertEqual((there.stat().st_uid, there.stat().st_mode & 0o7777, os.getxattr(there, "security.NTACL")), (2, 0o6755, b"samba"), options)
 
+    def test_a_hole_that_was_punched_after_a_snapshot_stays_a_hole(self):
+        name, mib = self.name("hole"), 1 << 20
+        self.near.lxc("storage", "volume", "create", "default", name)
+        here, there = (daemon.dir / f"storage-pools/default/custom/default_{name}/file" for daemon in self.daemons)
+        here.write_bytes(os.urandom(8 * mib))
+        self.near.lxc("storage", "volume", "snapshot", "default", name)
+        run("fallocate", "--punch-hole", "--offset", "1048577", "--length", "6MiB", here)
+        with here.open("ab") as file:
+            file.write(bytes(100_001))
+        self.near.lxc("storage", "volume", "export", "default", name, self.near.home / "hole.tar", "--optimized-storage")
+        self.far.lxc("storage", "volume", "import", "default", self.near.home / "hole.tar")
+        self.assertTrue(there.read_bytes() == here.read_bytes())
+        self.assertLess(there.stat().st_blocks * 512, 3 * mib)
+
     def test_a_container_with_subvolumes_inside_goes_by_rsync(self):
         name = self.stopped("nested")
         run("btrfs", "subvolume", "create", self.near.dir / f"storage-pools/default/containers/{name}/rootfs/root/inner")

@@ -3,6 +3,7 @@
 #include "backends/image/helper/confine_program.hpp"
 
 #include <cerrno>
+#include <linux/falloc.h>
 #include <linux/fs.h>
 #include <sched.h>
 #include <sys/mman.h>
@@ -154,6 +155,7 @@ outcome<void> allow_file_calls_only(tree_access how) {
   if (how == tree_access::receive) {
     calls.allow(allowed_to_receivers);
     calls.allow_with(SYS_ioctl, 1, {FICLONERANGE}); // the sharing of extents
+    calls.allow_with(SYS_fallocate, 1, {FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE});
   }
   return calls.install();
 }

@@ -2,6 +2,7 @@
 
 #include "backends/image/helper/tree_sink.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/sync_protocol.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -106,6 +107,13 @@ bool change_owner(int parent, const char* name, const send_command& command) {
                   AT_SYMLINK_NOFOLLOW) == 0 &&
          ((before.st_mode & (S_ISUID | S_ISGID)) == 0 || S_ISLNK(before.st_mode) ||
           fchmodat(parent, name, before.st_mode & 07777, 0) == 0);
+}
+
+/// The file grows to the hole's end if it is shorter.
+bool punch_hole(int file, off_t offset, off_t size) {
+  struct stat facts {};
+  return fallocate(file, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, size) == 0 && fstat(file, &facts) == 0 &&
+         (facts.st_size >= offset + size || ftruncate(file, offset + size) == 0);
 }
 
 } // namespace
@@ -284,6 +292,8 @@ outcome<void> stream_tree::write(const send_command& command) {
   if (!file) return tl::unexpected{file.error()};
   auto rest = command.data;
   auto offset = static_cast<off_t>(command.offset);
+  // An incremental stream has zeros for each hole that was punched since its parent.
+  if (base_ && files::sync::is_zeros(rest) && punch_hole(*file, offset, static_cast<off_t>(rest.size()))) return {};
   while (!rest.empty()) {
     auto put = pwrite(*file, rest.data(), rest.size(), offset);
     if (put < 0 && errno == EINTR) continue;
