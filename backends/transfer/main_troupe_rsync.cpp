@@ -1,8 +1,8 @@
 // Runs rsync where it sees one volume and nothing else. Descriptors: 2 complaints, 3 the tree, 4 the wire (a socket).
 //   troupe-rsync send PARENT OPTION...     sends what is in the tree
 //   troupe-rsync receive PARENT OPTION...  makes the tree what is sent
-//   troupe-rsync describe PARENT [--changing] [--acls]  sends the tree's manifest (helper/manifest.hpp)
-//   troupe-rsync verify PARENT [--acls]    applies a manifest to the tree
+//   troupe-rsync describe PARENT [--changing] [--acls] [--ntacl]  sends the tree's manifest (helper/manifest.hpp)
+//   troupe-rsync verify PARENT [--acls] [--ntacl]  applies a manifest to the tree
 //   troupe-rsync inspect PARENT            exits with 3 if the tree has attributes that only a manifest carries
 //   troupe-rsync salvage PARENT --partial-dir=NAME  after a broken receive with that option
 //   (helper/unfinished_file.hpp)
@@ -35,6 +35,8 @@ constexpr const char* program = "/usr/bin/rsync";
 constexpr int exit_has_attributes = 3;
 // rsync may neither read nor write these attributes, and btrfs lists them nevertheless. The manifest carries them.
 constexpr const char* not_ours = "--filter=-x trusted.*";
+// A receiver may not write these either. Like SELinux's labels, they belong to the sender's host.
+constexpr const char* host_attributes[] = {"--filter=-x security.ima", "--filter=-x security.evm"};
 constexpr std::string_view partial_option = "--partial-dir=";
 
 int refuse(const error& why) {
@@ -45,7 +47,7 @@ int refuse(const error& why) {
 bool is_option(std::string_view word) {
   for (std::string_view known :
        {"--xattrs", "--filter=-x security.selinux", "--delete", "--compress", "--compress-level=2", "--hard-links",
-        "--acls", "--exclude=/root.img", "--checksum", "--ignore-times", "--changing"})
+        "--acls", "--exclude=/root.img", "--checksum", "--ignore-times", "--changing", "--ntacl"})
     if (word == known) return true;
   return word.starts_with(partial_option) && word.find_first_of("/.") == word.npos;
 }
@@ -66,6 +68,10 @@ using option_list = std::vector<std::string>;
 
 bool has(const option_list& options, std::string_view option) { return std::ranges::count(options, option) > 0; }
 
+transfer::manifest_extras extras_of(const option_list& options) {
+  return {.acls = has(options, "--acls"), .ntacl = has(options, "--ntacl")};
+}
+
 int exit_code(const outcome<void>& done) { return done ? 0 : refuse(done.error()); }
 
 int run_rsync(bool receives, option_list options) {
@@ -74,6 +80,7 @@ int run_rsync(bool receives, option_list options) {
   if (has(options, "--checksum") && has(options, "--xattrs")) std::erase(options, "--acls");
   // Given twice, it also copies the attributes in which a guest's own `rsync --fake-super` keeps owners and modes.
   if (has(options, "--xattrs")) options.emplace_back("--xattrs");
+  std::ranges::replace(options, std::string{"--ntacl"}, std::string{"--filter=-x security.NTACL"});
   std::vector<std::string> words{program};
   if (receives) {
     if (auto split = has(options, "--checksum") ? transfer::remove_extra_links() : outcome<void>{}; !split)
@@ -82,6 +89,7 @@ int run_rsync(bool receives, option_list options) {
     // Nanoseconds count: else a file of the same content and second would keep its old time.
     words.insert(words.end(), {"--server", "--modify-window=-1", "-vlogDtpre.iLsfx", "--numeric-ids", "--devices",
                                "--partial", "--sparse", "--super", not_ours});
+    words.insert(words.end(), std::begin(host_attributes), std::end(host_attributes));
     words.insert(words.end(), options.begin(), options.end());
     words.insert(words.end(), {".", "./"});
   } else {
@@ -113,10 +121,10 @@ constexpr verb verbs[] = {
     {"receive", transfer::tree_use::write, [](const option_list& options) { return run_rsync(true, options); }},
     {"describe", transfer::tree_use::read_attributes,
      [](const option_list& options) {
-       return exit_code(transfer::send_manifest(wire_fd, has(options, "--changing"), has(options, "--acls")));
+       return exit_code(transfer::send_manifest(wire_fd, has(options, "--changing"), extras_of(options)));
      }},
     {"verify", transfer::tree_use::write_attributes,
-     [](const option_list& options) { return exit_code(transfer::apply_manifest(wire_fd, has(options, "--acls"))); }},
+     [](const option_list& options) { return exit_code(transfer::apply_manifest(wire_fd, extras_of(options))); }},
     {"inspect", transfer::tree_use::read_attributes, inspect},
     {"salvage", transfer::tree_use::write, salvage},
 };

@@ -218,10 +218,18 @@ outcome<int> run_alone(std::vector<std::string> words, const unique_fd& tree) {
   return child.reap();
 }
 
+std::vector<std::string> manifest_flags(const rsync_session& session) {
+  std::vector<std::string> out;
+  if (session.manifest_acls) out.emplace_back("--acls");
+  if (session.manifest_ntacl) out.emplace_back("--ntacl");
+  return out;
+}
+
 } // namespace
 
 outcome<void> rsync_session::run(way which, unique_fd tree, message_channel& over) const {
   auto all = options;
+  if (manifest_ntacl) all.emplace_back("--ntacl");
   if (!partial_dir.empty()) all.push_back("--partial-dir=" + partial_dir);
   return run_helper(*this, which == way::send ? "send" : "receive", all, std::move(tree), over)
       .and_then([this](const helper_end& end) {
@@ -231,18 +239,15 @@ outcome<void> rsync_session::run(way which, unique_fd tree, message_channel& ove
 }
 
 outcome<void> rsync_session::send_manifest(unique_fd tree, bool changing, message_channel& over) const {
-  std::vector<std::string> flags;
+  auto flags = manifest_flags(*this);
   if (changing) flags.emplace_back("--changing");
-  if (manifest_acls) flags.emplace_back("--acls");
   return run_helper(*this, "describe", flags, std::move(tree), over).and_then([](const helper_end& end) {
     return check_exit("Listing the sent files", end);
   });
 }
 
 outcome<void> rsync_session::apply_manifest(unique_fd tree, message_channel& over) const {
-  std::vector<std::string> flags;
-  if (manifest_acls) flags.emplace_back("--acls");
-  return run_helper(*this, "verify", flags, std::move(tree), over).and_then([](const helper_end& end) {
+  return run_helper(*this, "verify", manifest_flags(*this), std::move(tree), over).and_then([](const helper_end& end) {
     return check_exit("Verifying the received files", end);
   });
 }

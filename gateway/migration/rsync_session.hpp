@@ -16,7 +16,7 @@ struct rsync_session {
   /// Of a receiver: the file that a broken run was receiving stays in a directory of this name, for `salvage`. No
   /// directory of the tree may have the name.
   std::string partial_dir = {};
-  bool manifest_acls = false; // see rsync_features
+  bool manifest_acls = false, manifest_ntacl = false; // see rsync_features
 
   /// Blocks. `tree`: a directory, or a mount without a place; it is sent, or becomes what is sent. backend_failed.
   outcome<void> run(way which, unique_fd tree, message_channel& over) const;

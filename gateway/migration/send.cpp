@@ -294,6 +294,7 @@ outcome<void> send_by_rsync(const outgoing& what, const transfer_header& answer,
   auto& progress = report.progress;
   rsync_session session{rsync, features.options(), {}};
   session.manifest_acls = features.manifest_acls;
+  session.manifest_ntacl = features.manifest_ntacl;
   bool has_disk = layout_of(what.kind()).has_disk;
   tree_sender trees{answer, data, report};
   for (auto& [offer, volume] : what.snapshots) {

@@ -298,6 +298,7 @@ outcome<void> volume_receiver::receive_plain(const incoming_volume& volume) {
   rsync_session session{context_.rsync, common(offer_).options(), [&](uint64_t bytes) { note_bytes(volume, bytes); },
                         on_vanished};
   session.manifest_acls = common(offer_).manifest_acls;
+  session.manifest_ntacl = common(offer_).manifest_ntacl;
   if (auto kept = resumable_ ? resumable_->base_for(volume.snapshot) : std::nullopt) base_ = kept;
   bool has_disk = layout_of(kind_).has_disk, is_current = volume.snapshot.empty();
   auto request = volume_request_of(step_);

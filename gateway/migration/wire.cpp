@@ -145,6 +145,7 @@ std::string encode(const transfer_header& header) {
   rsync->set_sparse_disk(header.features.sparse_disk);
   rsync->set_disk_changes(header.features.disk_changes);
   rsync->set_manifest_acls(header.features.manifest_acls);
+  rsync->set_manifest_ntacl(header.features.manifest_ntacl);
   out.set_refresh(header.refresh);
   if (header.confirmed) out.set_confirmed(true);
   if (header.moves) out.set_moves(true);
@@ -187,9 +188,9 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
   if (in.transport() == wire::RBD) out.streams = rbd;
   out.compressed_streams = in.zfs().compress();
   out.features_named = in.has_rsync() && in.rsync().bidirectional();
-  out.features = {in.rsync().xattrs(),         in.rsync().delete_(),     in.rsync().compress(),
-                  in.rsync().links_and_acls(), in.rsync().sparse_disk(), in.rsync().disk_changes(),
-                  in.rsync().manifest_acls()};
+  out.features = {in.rsync().xattrs(),         in.rsync().delete_(),       in.rsync().compress(),
+                  in.rsync().links_and_acls(), in.rsync().sparse_disk(),   in.rsync().disk_changes(),
+                  in.rsync().manifest_acls(),  in.rsync().manifest_ntacl()};
   out.snapshot_names.assign(in.snapshot_names().begin(), in.snapshot_names().end());
   for (auto& each : in.snapshots()) out.snapshots.push_back(read_offer(each));
   out.refresh = in.refresh();
@@ -215,8 +216,8 @@ outcome<transfer_header> decode_header(std::string_view bytes) {
 rsync_features common(const transfer_header& theirs) {
   // With a disk, LXD 5.0 runs rsync without any feature, whatever it offers. Others follow the answer.
   bool has_disk = theirs.by_disk || theirs.disk_size > 0, is_troupe = theirs.confirmed || theirs.features.sparse_disk;
-  if (has_disk && !is_troupe) return {false, false, false, false, false, false, false};
-  if (!theirs.features_named) return {true, true, true, false, false, false, false};
+  if (has_disk && !is_troupe) return {false, false, false, false, false, false, false, false};
+  if (!theirs.features_named) return {true, true, true, false, false, false, false, false};
   rsync_features ours;
   return {ours.xattrs && theirs.features.xattrs,
           ours.remove && theirs.features.remove,
@@ -224,7 +225,8 @@ rsync_features common(const transfer_header& theirs) {
           ours.links_and_acls && theirs.features.links_and_acls,
           ours.sparse_disk && theirs.features.sparse_disk,
           ours.disk_changes && theirs.features.disk_changes,
-          ours.manifest_acls && theirs.features.manifest_acls};
+          ours.manifest_acls && theirs.features.manifest_acls,
+          ours.manifest_ntacl && theirs.features.manifest_ntacl && theirs.confirmed};
 }
 
 std::string encode_verdict(const std::optional<error>& why, const std::vector<std::string>& disks) {

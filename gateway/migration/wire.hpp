@@ -10,7 +10,7 @@ namespace troupe {
 /// What rsync may be asked to do; what both sides can is done.
 struct rsync_features {
   bool xattrs = true, remove = true, compress = false, links_and_acls = true, sparse_disk = true, disk_changes = true;
-  bool manifest_acls = true;
+  bool manifest_acls = true, manifest_ntacl = true;
   std::vector<std::string> options() const;
 };
 

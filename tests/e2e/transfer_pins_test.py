@@ -327,6 +327,28 @@ class Pins(Pulls, Pair):
             self.near.delete(restored)
         self.assertEqual([tree["root"]["attributes"] for tree in arrived], [{"trusted.overlay.opaque": b"y", "user.rsync.%stat": b"40755 0,0 1:1"}] * 3)
 
+    def test_sambas_acls_follow_each_snapshot_and_the_hosts_measurements_stay_behind(self):
+        name, long = self.small("samba"), b"n" * 300
+        with root_of(self.near, name) as root:
+            for each in ("changed", "removed"):
+                (root / "root" / each).touch()
+                os.setxattr(root / "root" / each, "security.NTACL", long)
+            os.setxattr(root / "root/changed", "security.ima", b"\4\4" + b"h" * 32)
+            os.setxattr(root / "root/changed", "user.after", long)
+        self.near.lxc("snapshot", name, "first")
+        with root_of(self.near, name) as root:
+            os.setxattr(root / "root/changed", "security.NTACL", b"second")
+            os.removexattr(root / "root/removed", "security.NTACL")
+        self.copy(name)
+
+        def arrived():
+            with root_of(self.far, name) as root:
+                return [{key: os.getxattr(root / "root" / each, key) for key in os.listxattr(root / "root" / each)} for each in ("changed", "removed")]
+
+        self.assertEqual(arrived(), [{"security.NTACL": b"second", "user.after": long}, {}])
+        self.far.lxc("restore", name, "first")
+        self.assertEqual(arrived(), [{"security.NTACL": long, "user.after": long}, {"security.NTACL": long}])
+
     def test_the_manifest_has_the_trusted_attributes_of_the_top_directory(self):
         source, received = self.folder / "top", self.folder / "top-received"
         for path, name in ((source, "trusted.new"), (received, "trusted.old")):

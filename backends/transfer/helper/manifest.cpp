@@ -62,17 +62,18 @@ constexpr std::string_view access_acl = "system.posix_acl_access", default_acl =
 
 bool is_acl(std::string_view name) { return name == access_acl || name == default_acl; }
 
-bool is_carried(std::string_view name, bool with_acls) {
-  return is_guests_trusted_attribute(name) || (with_acls && is_acl(name));
+bool is_carried(std::string_view name, manifest_extras extras) {
+  return is_guests_trusted_attribute(name) || (extras.acls && is_acl(name)) ||
+         (extras.ntacl && name == "security.NTACL");
 }
 
-outcome<std::vector<std::string>> carried_names(const char* path, bool with_acls) {
+outcome<std::vector<std::string>> carried_names(const char* path, manifest_extras extras) {
   static char names[XATTR_LIST_MAX];
   auto length = llistxattr(path, names, sizeof names);
   if (length < 0 && errno != ENOTSUP) return failed("list the extended attributes of", path);
   std::vector<std::string> out;
   for (ssize_t at = 0; at < length; at += static_cast<ssize_t>(std::strlen(names + at)) + 1)
-    if (is_carried(names + at, with_acls)) out.emplace_back(names + at);
+    if (is_carried(names + at, extras)) out.emplace_back(names + at);
   return out;
 }
 
@@ -137,10 +138,10 @@ void put_absent_acls(FILE* to, std::string_view path, mode_t mode, const std::ve
       for (auto field : {path, name, std::string_view{""}}) put_field(to, field);
 }
 
-outcome<void> put_attributes(FILE* to, const char* path, mode_t mode, bool with_acls) {
-  auto names = carried_names(path, with_acls);
+outcome<void> put_attributes(FILE* to, const char* path, mode_t mode, manifest_extras extras) {
+  auto names = carried_names(path, extras);
   if (!names) return tl::unexpected{names.error()};
-  if (with_acls) put_absent_acls(to, path, mode, *names);
+  if (extras.acls) put_absent_acls(to, path, mode, *names);
   static char value[XATTR_SIZE_MAX];
   for (auto& name : *names) {
     auto size = lgetxattr(path, name.c_str(), value, sizeof value);
@@ -152,8 +153,10 @@ outcome<void> put_attributes(FILE* to, const char* path, mode_t mode, bool with_
   return {};
 }
 
-outcome<void> remove_trusted_attributes(const char* path) {
-  for (auto& name : TRY(carried_names(path, false)))
+manifest_extras without_acls(manifest_extras extras) { return {.ntacl = extras.ntacl}; }
+
+outcome<void> remove_privileged_attributes(const char* path, manifest_extras extras) {
+  for (auto& name : TRY(carried_names(path, without_acls(extras))))
     if (lremovexattr(path, name.c_str()) != 0) return failed("remove an extended attribute of", path);
   return {};
 }
@@ -174,7 +177,7 @@ bool set_attribute(const char* path, const std::string& name, std::string_view v
 }
 
 /// Sets attributes until the empty path. No path leads to a writable file outside of the tree: see confine.hpp.
-outcome<void> set_attributes(FILE* from, bool changing, bool with_acls) {
+outcome<void> set_attributes(FILE* from, bool changing, manifest_extras extras) {
   for (;;) {
     auto path = get_field(from);
     if (!path) return tl::unexpected{path.error()};
@@ -182,7 +185,7 @@ outcome<void> set_attributes(FILE* from, bool changing, bool with_acls) {
     auto name = get_field(from);
     auto value = name ? get_field(from) : name;
     if (!value) return tl::unexpected{value.error()};
-    if (name->find('\0') != name->npos || !is_carried(*name, with_acls))
+    if (name->find('\0') != name->npos || !is_carried(*name, extras))
       return fail(fault::invalid, "The manifest has an extended attribute that an instance may not have");
     if (set_attribute(path->c_str(), *name, *value)) continue;
     if (!changing || !(has_vanished(errno) || cannot_have(path->c_str(), *name)))
@@ -192,15 +195,15 @@ outcome<void> set_attributes(FILE* from, bool changing, bool with_acls) {
 
 } // namespace
 
-outcome<void> send_manifest(int wire, bool changing, bool with_acls) {
+outcome<void> send_manifest(int wire, bool changing, manifest_extras extras) {
   stream to{fdopen(wire, "w"), std::fclose};
   if (!to) return failed("send", "the manifest");
   put_field(to.get(), changing ? changing_tree : stable_tree);
-  TRY(put_attributes(to.get(), ".", S_IFDIR, false));
+  TRY(put_attributes(to.get(), ".", S_IFDIR, without_acls(extras)));
   tree_digest digest;
   auto walked = walk(changing, [&](const char* path, const struct stat& facts) {
     auto added = changing ? outcome<void>{} : digest.add(path, facts);
-    return added ? put_attributes(to.get(), path, facts.st_mode, with_acls) : added;
+    return added ? put_attributes(to.get(), path, facts.st_mode, extras) : added;
   });
   if (!walked) return walked;
   put_field(to.get(), "");
@@ -211,19 +214,19 @@ outcome<void> send_manifest(int wire, bool changing, bool with_acls) {
   return fail(fault::invalid, "The other server has not accepted the manifest");
 }
 
-outcome<void> apply_manifest(int wire, bool with_acls) {
+outcome<void> apply_manifest(int wire, manifest_extras extras) {
   stream from{fdopen(wire, "r"), std::fclose};
   if (!from) return failed("receive", "the manifest");
-  TRY(remove_trusted_attributes("."));
+  TRY(remove_privileged_attributes(".", extras));
   tree_digest digest;
   auto walked = walk(false, [&](const char* path, const struct stat& facts) {
-    return digest.add(path, facts).and_then([&] { return remove_trusted_attributes(path); });
+    return digest.add(path, facts).and_then([&] { return remove_privileged_attributes(path, extras); });
   });
   if (!walked) return walked;
   auto form = get_field(from.get());
   if (!form) return tl::unexpected{form.error()};
   if (*form != stable_tree && *form != changing_tree) return fail(fault::invalid, "The manifest cannot be parsed");
-  if (auto set = set_attributes(from.get(), *form == changing_tree, with_acls); !set) return set;
+  if (auto set = set_attributes(from.get(), *form == changing_tree, extras); !set) return set;
   auto theirs = get_field(from.get());
   if (!theirs) return tl::unexpected{theirs.error()};
   if (*form == changing_tree || *theirs == digest.text()) return {};
@@ -232,9 +235,9 @@ outcome<void> apply_manifest(int wire, bool with_acls) {
 }
 
 outcome<size_t> count_trusted_attributes() {
-  size_t count = TRY(carried_names(".", false)).size();
+  size_t count = TRY(carried_names(".", {})).size();
   auto walked = walk(true, [&](const char* path, const struct stat&) {
-    return carried_names(path, false).map([&](const std::vector<std::string>& names) { count += names.size(); });
+    return carried_names(path, {}).map([&](const std::vector<std::string>& names) { count += names.size(); });
   });
   return walked.map([&] { return count; });
 }

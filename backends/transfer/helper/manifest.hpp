@@ -6,15 +6,20 @@ namespace troupe::transfer {
 
 // The manifest of a tree follows the tree's run of rsync. It carries the trusted.* attributes, which rsync could only
 // read and write with CAP_SYS_ADMIN, and a digest of the name, type, mode, owner, size and link target of every entry.
-// `with_acls`, on both sides, adds the ACLs: rsync leaves those that a new directory or FIFO has inherited.
 // All functions work on the working directory, and expect the confinement of confine.hpp.
+
+/// What else the manifest carries. Both sides must agree.
+struct manifest_extras {
+  bool acls = false;  // rsync leaves those that a new directory or FIFO has inherited
+  bool ntacl = false; // Samba's security.NTACL, whose writing needs CAP_SYS_ADMIN too
+};
 
 /// Sends the manifest, and waits until the receiver has closed its side. `changing`: a running guest writes to the
 /// tree, so the manifest has no digest and its paths may be missing at the receiver.
-outcome<void> send_manifest(int wire, bool changing, bool with_acls);
+outcome<void> send_manifest(int wire, bool changing, manifest_extras extras);
 
 /// Replaces the tree's attributes by those of the manifest. Fails if the tree differs from the sender's.
-outcome<void> apply_manifest(int wire, bool with_acls);
+outcome<void> apply_manifest(int wire, manifest_extras extras);
 
 /// The number of trusted.* attributes that a manifest of the tree would carry.
 outcome<size_t> count_trusted_attributes();
