@@ -75,6 +75,39 @@ void forget_progress(nlohmann::json& metadata) {
     at = is_progress(at.key()) ? metadata.erase(at) : std::next(at);
 }
 
+// It only allocates to enlarge the structs of a record that an older release has stored.
+class adopting_builder final : public capnp::MessageBuilder {
+public:
+  explicit adopting_builder(kj::ArrayPtr<SegmentInit> segments) : MessageBuilder{segments} {}
+  ~adopting_builder() noexcept(false) override = default;
+
+  kj::ArrayPtr<capnp::word> allocateSegment(unsigned words) override {
+    auto& added = added_.emplace_back(kj::heapArray<capnp::word>(words));
+    std::memset(added.asBytes().begin(), 0, added.asBytes().size());
+    return added;
+  }
+
+private:
+  std::vector<kj::Array<capnp::word>> added_;
+};
+
+/// Like `changed`, but copies bytes instead of walking all steps twice. `change` may only set numbers, in structs that
+/// the caller has read before, because a builder checks no bounds.
+template <class Change>
+operation_record with_numbers(const operation_record& from, Change change) {
+  auto words = kj::heapArray<capnp::word>(from.bytes().size() / sizeof(capnp::word));
+  std::ranges::copy(from.bytes(), words.asChars().begin());
+  capnp::FlatArrayMessageReader table{words};
+  std::vector<capnp::MessageBuilder::SegmentInit> segments;
+  for (unsigned id = 0; table.getSegment(id).begin() != nullptr; ++id) {
+    auto segment = table.getSegment(id);
+    segments.push_back({{words.begin() + (segment.begin() - words.begin()), segment.size()}, segment.size()});
+  }
+  adopting_builder builder{{segments.data(), segments.size()}};
+  change(builder.getRoot<schema::Operation>());
+  return operation_record::of(builder);
+}
+
 } // namespace
 
 operation_record make_record(const saga& what, const std::string& id, const std::string& location) {
@@ -136,7 +169,11 @@ operation_record in_state(const operation_record& from, schema::Operation::State
 }
 
 operation_record with_cancel(const operation_record& from, schema::CancelEffect effect, bool cancelling) {
-  return changed(from, [&](schema::Operation::Builder op) {
+  auto has_effect = [&](auto op) {
+    return op.getCancelEffect() == effect && op.getMayCancel() == (effect != schema::CancelEffect::NO);
+  };
+  if (from.read(has_effect) && !cancelling) return from;
+  return with_numbers(from, [&](schema::Operation::Builder op) {
     op.setMayCancel(effect != schema::CancelEffect::NO);
     op.setCancelEffect(effect);
     if (!cancelling) return;
@@ -147,17 +184,20 @@ operation_record with_cancel(const operation_record& from, schema::CancelEffect 
 
 operation_record with_step(const operation_record& from, size_t step, schema::Step::State state,
                            const std::string& problem) {
-  return changed(from, [&](schema::Operation::Builder op) {
-    auto row = op.getSteps()[static_cast<unsigned>(step)];
+  const auto index = static_cast<unsigned>(step);
+  const bool keeps_problem = from.read([&](auto op) { return view(op.getSteps()[index].getProblem()) == problem; });
+  auto change = [&](schema::Operation::Builder op) {
+    auto row = op.getSteps()[index];
     row.setState(state);
-    row.setProblem(problem);
+    if (!keeps_problem) row.setProblem(problem);
     if (state == schema::Step::State::RUNNING) {
       row.setAttempts(static_cast<uint16_t>(row.getAttempts() + 1));
       row.setStartedAt(now_ns());
     } else {
       row.setEndedAt(now_ns());
     }
-  });
+  };
+  return keeps_problem ? with_numbers(from, change) : changed(from, change);
 }
 
 operation_record with_progress_text(const operation_record& record, const operation_progress& progress) {

@@ -449,3 +449,34 @@ TEST_CASE("Killed at any point, an operation ends succeeded, undone, or unknown 
       if (whole) break;
     }
 }
+
+TEST_CASE("A step's new state leaves the rest of a large record, and its older versions, as they were") {
+  using step_state = schema::Step::State;
+  saga many{.head = internal_header()};
+  for (int i = 0; i < 500; ++i) many.before.push_back({"test.step", {{"number", std::to_string(i)}}});
+  const auto first = make_record(many, "id", "none");
+  const auto running = with_step(first, 499, step_state::RUNNING);
+  const auto failed = with_step(running, 499, step_state::FAILED, "why");
+  const auto undone = with_step(with_cancel(failed, effect::NOW), 499, step_state::UNDONE);
+  auto last_step = [](const operation_record& record) {
+    return record.read([](schema::Operation::Reader op) {
+      auto step = op.getSteps()[499];
+      return std::tuple{step.getState(), int{step.getAttempts()}, text(step.getProblem())};
+    });
+  };
+  CHECK(last_step(first) == std::tuple{step_state::PLANNED, 0, ""});
+  CHECK(last_step(running) == std::tuple{step_state::RUNNING, 1, ""});
+  CHECK(last_step(failed) == std::tuple{step_state::FAILED, 1, "why"});
+  CHECK(last_step(undone) == std::tuple{step_state::UNDONE, 1, ""});
+  CHECK(effect_of(undone) == effect::NOW);
+  CHECK(running.bytes().size() == first.bytes().size());
+  CHECK(std::ranges::equal(steps_of(undone, false), many.before, {}, &saga_step::args, &saga_step::args));
+}
+
+TEST_CASE("A record with the fewer fields of an older release can be cancelled") {
+  capnp::MallocMessageBuilder older;
+  older.getRoot<capnp::AnyPointer>().initAsAnyStruct(0, 1).getPointerSection()[0].setAs<capnp::Text>("id");
+  auto cancelling = with_cancel(operation_record::of(older), effect::NO, true);
+  CHECK(id_of(cancelling) == "id");
+  CHECK(state_of(cancelling) == state::CANCELLING);
+}
