@@ -358,8 +358,9 @@ void accept_and_run(operation_ptr op) {
       op, std::move(change),
       [op] {
         fails_at(op, moment::accepted);
-        op->accepted.deliver(op->record);
-        run_before(op, 0);
+        const auto accepted = op->record;
+        run_before(op, 0); // first, so that the step runs while the reply is rendered
+        op->accepted.deliver(accepted);
       },
       [op](error why) { refused(op, why); });
 }
