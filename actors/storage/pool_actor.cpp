@@ -87,6 +87,27 @@ void copy_within_pool(const pool_ptr& me, const step_act& act, const step_promis
   });
 }
 
+void unpack_and_clone_image(const pool_ptr& me, const step_act& act, const step_promise& promise) {
+  with_image(me, std::string{act.arg("image")}, act.operation(), [me, act, promise](const outcome<void>& there) {
+    there ? run_step(me, act, promise, act_in_pool) : end_step(me, promise, act.step(), there);
+  });
+}
+
+// The image's volume is checked and cloned in one call on the pool's thread. It may have been lost despite its record.
+void clone_unpacked_image(const pool_ptr& me, const step_act& act, const step_promise& promise) {
+  on_pool_thread(
+      me,
+      [driver = me->driver, &with = me->with, pool = me->name, act]() -> outcome<bool> {
+        if (!driver->is_sealed({"images", std::string{act.arg("image")}})) return false;
+        warn_if_size_is_ignored(with, *driver, act.step());
+        return act_in_pool({with.db, pool, *driver, act.operation()}, act.step()).map([] { return true; });
+      },
+      [me, act, promise](const outcome<bool>& cloned) {
+        if (cloned && !*cloned) return unpack_and_clone_image(me, act, promise);
+        end_step(me, promise, act.step(), cloned.map([](bool) {}));
+      });
+}
+
 void import_upload(const pool_ptr& me, const step_act& act, const step_promise& promise) {
   run_step(me, act, promise, [act](const volume_work& at, const saga_step& step) -> outcome<void> {
     auto download = input_of<volume_download>(act);
@@ -157,9 +178,7 @@ void perform(const pool_ptr& me, const step_act& act, const step_promise& promis
     return (from.empty() || from == me->name ? copy_within_pool : copy_from_pool)(me, act, promise);
   if (act.kind() == "image.unload") return unload_image(me, image, promise);
   if (act.kind() != "volume.clone") return run_step(me, act, promise, act_in_pool);
-  with_image(me, image, act.operation(), [me, act, promise](const outcome<void>& there) {
-    there ? run_step(me, act, promise, act_in_pool) : end_step(me, promise, act.step(), there);
-  });
+  (is_unpacked(*me, image) ? clone_unpacked_image : unpack_and_clone_image)(me, act, promise);
 }
 
 void roll_back(const pool_ptr& me, const step_undo& what, const undo_promise& promise) {

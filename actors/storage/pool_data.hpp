@@ -45,6 +45,8 @@ void on_pool_thread(const pool_ptr& me, Work work, Then then) {
 
 // ---- pool_images.cpp
 
+/// According to the records, and nobody is unpacking it again.
+bool is_unpacked(const pool_data& me, const std::string& fingerprint);
 /// Calls `then` when the image is unpacked in the pool. Many may ask at once; it is unpacked once.
 void with_image(const pool_ptr& me, const std::string& fingerprint, const std::string& operation,
                 std::function<void(outcome<void>)> then);

@@ -135,6 +135,11 @@ message<schema::VolumeSpec> image_volume_record(const snapshot& records, const s
   });
 }
 
+bool is_unpacked(const pool_data& me, const std::string& fingerprint) {
+  return !me.loading.contains(fingerprint) &&
+         me.with.db.read().get(table::image_volumes, me.name + "/image/" + fingerprint);
+}
+
 void with_image(const pool_ptr& me, const std::string& fingerprint, const std::string& operation,
                 std::function<void(outcome<void>)> then) {
   bool first = !me->loading.count(fingerprint);

@@ -80,6 +80,17 @@ class Storage(Guards):
             file.unlink()
         self.must("DELETE", f"{POOLS}/isos")
 
+    def test_an_image_whose_volume_is_lost_is_unpacked_again(self):
+        self.daemon.lxc("storage", "create", "lossy", "dir")
+        self.daemon.lxc("init", "busybox", "first-of-lossy", "-s", "lossy")
+        self.daemon.delete("first-of-lossy")
+        (volume,) = (path for path in (self.daemon.dir / "storage-pools/lossy/images").iterdir() if path.is_dir())
+        volume.rename(self.daemon.home / "lost-image")
+        self.daemon.lxc("launch", "busybox", "second-of-lossy", "-s", "lossy")
+        self.assertEqual(self.daemon.exec("second-of-lossy", "echo", "runs").stdout.strip(), "runs")
+        self.daemon.lxc("delete", "--force", "second-of-lossy")
+        self.daemon.lxc("storage", "delete", "lossy")
+
     def test_a_pool_is_not_created_in_a_volume(self):
         source = self.new_volume("outer").with_name("pool")
         source.mkdir()
