@@ -359,6 +359,8 @@ agenda_changed change_by(uint64_t reader, schema::Event::Reader event) {
     return {reader, action == "project-updated" ? concerns::images : concerns::project,
             in_project(view(event.getEntity()), "")};
   if (kind != "instance") return {reader, action == "config-updated" ? concerns::images : concerns::all};
+  // These are frequent and change no record, and a new look would read all snapshots of the instance.
+  if (action == "instance-exec" || action.starts_with("instance-file-")) return {reader};
   if (action == "instance-started" || action == "instance-restarted") return {reader, concerns::started, key};
   return {reader, action == "instance-snapshot-created" ? concerns::taken : concerns::instance, key};
 }
