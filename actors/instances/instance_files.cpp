@@ -50,18 +50,19 @@ void locate_pinned(const instance_ptr& me, const reply_promise<root_reply>& prom
   bool up = has_processes(me->now);
   if (up) found->leader = me->status.read([](auto s) { return s.getLeader(); });
   std::string exceptions;
-  auto pool = spec->read([&](schema::InstanceSpec::Reader s) {
-    auto config = expand(me->with.db.read(), s).config;
-    if (!is_true(get(config, "security.privileged"))) found->ids = {s.getIdmapBase(), s.getIdmapSize()};
-    exceptions = id_exceptions(me->with.ids, found->ids, config);
-    return text(s.getPool());
-  });
-  if (up) // its ids are those it was booted with, whatever it gets the next time
+  // A running instance has the IDs of its boot, whatever it gets the next time.
+  if (up && me->status.read([](auto s) { return s.hasBooted(); }))
     me->status.read([&](schema::InstanceStatus::Reader s) {
-      if (!s.hasBooted()) return;
       found->ids = {s.getIdmapBase(), s.getIdmapSize()};
       exceptions = get(to_map(s.getConfig()), "raw.idmap");
     });
+  else
+    spec->read([&](schema::InstanceSpec::Reader s) {
+      auto config = expand(me->with.db.read(), s).config;
+      if (!is_true(get(config, "security.privileged"))) found->ids = {s.getIdmapBase(), s.getIdmapSize()};
+      exceptions = id_exceptions(me->with.ids, found->ids, config);
+    });
+  auto pool = spec->read([](auto s) { return text(s.getPool()); });
   if (up) found->ids = with_mapped_root(found->ids, exceptions);
   found->ids.size = count_ids(found->ids, exceptions);
   auto located = [promise, found](const outcome<root_mount_ptr>& root) {

@@ -187,6 +187,7 @@ uint32_t host_id(const std::string& map, uint32_t inside) {
 }
 
 id_range with_mapped_root(id_range ids, std::string_view exceptions) {
+  if (exceptions.empty()) return ids;
   if (auto maps = maps_of(ids, exceptions); maps && ids.size > 0) ids.host = host_id(maps->uids, 0);
   return ids;
 }
