@@ -6,6 +6,7 @@
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
+#include <algorithm>
 #include <filesystem>
 #include <poll.h>
 #include <sys/stat.h>
