@@ -4,6 +4,7 @@
 #include "messages/try.hpp"
 
 #include <iostream>
+#include <nlohmann/json.hpp>
 
 namespace troupe {
 

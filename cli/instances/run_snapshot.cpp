@@ -4,10 +4,12 @@
 #include "cli/list/local_time.hpp"
 #include "cli/tasks/dry_run.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/config_map.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <algorithm>
+#include <iostream>
 
 namespace troupe {
 

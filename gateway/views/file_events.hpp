@@ -1,6 +1,7 @@
 #pragma once
 
 #include "actors/messaging/services.hpp"
+#include "messages/config_map.hpp"
 #include "messages/envelope.hpp"
 
 namespace troupe {

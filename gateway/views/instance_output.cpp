@@ -1,6 +1,7 @@
 #include "gateway/views/instance_output.hpp"
 
 #include "actors/records/names.hpp"
+#include "actors/records/records.hpp"
 #include "backends/image/image_files.hpp"
 #include "gateway/views/directory_waits.hpp"
 #include "messages/try.hpp"
