@@ -111,7 +111,7 @@ private:
   }
 
   outcome<void> wait() {
-    bool may_read = !rsync_ended_ && over_.has_room();
+    bool may_read = !rsync_ended_ && (over_.has_room() || uses_rest());
     pollfd waits[] = {
         {wire_, static_cast<short>((may_read ? POLLIN : 0) | (at_ < pending_.data.size() ? POLLOUT : 0)), 0},
         {over_.changed_fd(), POLLIN, 0},
@@ -134,7 +134,7 @@ private:
     if (got > 0) {
       data.resize(static_cast<size_t>(got));
       note(data.size());
-      if (over_.send(std::move(data))) return {};
+      if (over_.send(std::move(data)) || uses_rest()) return {};
       return fail(fault::backend_failed, "The other server has closed the connection");
     }
     rsync_ended_ = true;
@@ -142,6 +142,9 @@ private:
     if (over_.end_part()) return {};
     return fail(fault::backend_failed, "The other server has closed the connection");
   }
+
+  /// After a cut, a receiver that keeps its data still gets the messages that had arrived.
+  bool uses_rest() const { return !of_.partial_dir.empty() && !peer_ended_ && !over_.is_open(); }
 
   bool read_complaint() {
     char block[512];
@@ -174,14 +177,28 @@ struct helper_end {
   std::string complaint;
 };
 
+/// Discards what rsync writes, since a failed write would end it before it has read all its input.
+bool drain_until_end(const unique_fd& wire, const unique_fd& complaints) {
+  const auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds{broken_end_ms};
+  pollfd waits[] = {{complaints.get(), 0, 0}, {wire.get(), POLLIN, 0}};
+  while (waits[0].revents == 0) {
+    auto left = std::chrono::ceil<std::chrono::milliseconds>(end - std::chrono::steady_clock::now());
+    if (left.count() <= 0) return false;
+    ::poll(waits, 2, static_cast<int>(left.count()));
+    char discarded[4096];
+    if (waits[1].revents != 0 && ::recv(wire.get(), discarded, sizeof discarded, MSG_DONTWAIT) <= 0) waits[1].fd = -1;
+  }
+  return true;
+}
+
 // A receiving rsync is two processes, and keeps its unfinished file only if it ends by itself. The one that writes is
 // not our child, but holds the pipe for complaints.
 outcome<void> await_broken_rsync(helper& child, const unique_fd& wire, const unique_fd& complaints) {
-  ::shutdown(wire.get(), SHUT_RDWR);
-  pollfd closed{complaints.get(), 0, 0};
-  if (::poll(&closed, 1, broken_end_ms) == 1) return {};
+  ::shutdown(wire.get(), SHUT_WR);
+  if (drain_until_end(wire, complaints)) return {};
   child.end();
-  if (::poll(&closed, 1, broken_end_ms) == 1) return {};
+  ::shutdown(wire.get(), SHUT_RDWR);
+  if (drain_until_end(wire, complaints)) return {};
   return fail(fault::internal, "The transfer has broken off, and rsync does not end");
 }
 
