@@ -1,4 +1,5 @@
 #include "actors/instances/instance_adapt.hpp"
+#include "actors/networks/stray_tables.hpp"
 
 #include "actors/config/application.hpp"
 #include "actors/config/project_keys.hpp"
@@ -207,7 +208,7 @@ expansion live_part(const expansion& effective) {
   return out;
 }
 
-std::string table_of(const instance_data& me) { return "troupe-" + me.with.dir.id + "-" + me.key(); }
+std::string table_of(const instance_data& me) { return instance_firewall_name(me.with.dir, me.key()); }
 
 live_instance live_instance_of(const instance_data& me) {
   return me.status.read([&](schema::InstanceStatus::Reader s) {

@@ -15,7 +15,7 @@ struct host_watch::data {
     uint8_t link_events;
     std::function<void(const notice&)> notify;
   };
-  // By "link NAME", "table NAME" or "foreign".
+  // By "link NAME", "table NAME", "foreign" or "unclaimed".
   using index = std::multimap<std::string, std::shared_ptr<subscriber>>;
 
   loop& io;
@@ -51,11 +51,18 @@ struct host_watch::data {
     if (changes.own) release_timer = io.after(keep_library, release_nft);
     if (changes.lost) std::ranges::copy(firewall_table_names(), std::inserter(changes.tables, changes.tables.end()));
     bool foreign = changes.lost || !std::ranges::all_of(changes.tables, is_troupe_table);
-    std::erase_if(changes.tables, [](auto& name) { return !note_firewall_damage(name); });
+    std::vector<std::string> unclaimed(changes.lost ? 1 : 0);
+    std::erase_if(changes.tables, [&](auto& name) {
+      if (note_firewall_damage(name)) return false;
+      if (is_troupe_table(name)) unclaimed.push_back(name);
+      return true;
+    });
     if (!changes.tables.empty()) static_cast<void>(threads.submit(restore_firewall)); // else the owners do it
     std::lock_guard held{lock};
     for (auto& name : changes.tables)
       each_subscriber("table " + name, [&](subscriber& one) { one.notify({notice::damage, changes.program}); });
+    for (auto& name : unclaimed)
+      each_subscriber("unclaimed", [&](subscriber& one) { one.notify({notice::unclaimed_table, name}); });
     if (foreign) each_subscriber("foreign", [](subscriber& one) { one.notify({notice::foreign_rules}); });
   }
 };
@@ -86,6 +93,7 @@ host_watch::subscription host_watch::subscribe(const interest& what, std::functi
   for (auto& link : what.links) entries.push_back(data_->subscribers.emplace("link " + link, one));
   if (!what.table.empty()) entries.push_back(data_->subscribers.emplace("table " + what.table, one));
   if (what.foreign_rules) entries.push_back(data_->subscribers.emplace("foreign", one));
+  if (what.unclaimed_tables) entries.push_back(data_->subscribers.emplace("unclaimed", one));
   // `one` is destroyed with the deleter, outside of the lock.
   return {one.get(), [all = data_, one, entries](void*) {
             std::lock_guard ending{all->lock};

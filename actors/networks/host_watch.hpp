@@ -15,12 +15,14 @@ public:
     uint8_t link_events = link_changed; // a mask of link_event_kind
     std::string table = {};             // one of our firewall tables
     bool foreign_rules = false;         // any table that is not Troupe's
+    bool unclaimed_tables = false;      // any table of a Troupe daemon that this process has not written
 
     bool operator==(const interest&) const = default;
   };
   struct notice {
-    enum : uint8_t { damage, new_port, foreign_rules } what;
-    std::string name = {}; // of the new port, or of the program that has changed the firewall
+    enum : uint8_t { damage, new_port, foreign_rules, unclaimed_table } what;
+    /// Of the new port, of the program that has changed the firewall, or of the unclaimed table (empty: any).
+    std::string name = {};
   };
   /// The subscription ends with its last copy.
   using subscription = std::shared_ptr<void>;

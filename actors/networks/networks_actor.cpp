@@ -4,6 +4,7 @@
 #include "actors/networks/host_watch.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/networks/setup_reader.hpp"
+#include "actors/networks/stray_tables.hpp"
 #include "actors/records/listener_records.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
@@ -25,6 +26,7 @@ struct networks_data {
   caf::event_based_actor* self;
   child_set all; // by child_name
   std::shared_ptr<host_service_keeper> zones, bgp;
+  host_watch::subscription stray_tables = {};
 };
 using networks_ptr = std::shared_ptr<networks_data>;
 using when_applied = std::function<void(const outcome<void>&)>;
@@ -184,12 +186,14 @@ caf::behavior networks(caf::event_based_actor* self, services& with) {
                                                     {self, with, "network"},
                                                     std::make_shared<host_service_keeper>(with, self, zone_service),
                                                     std::make_shared<host_service_keeper>(with, self, bgp_service)});
-  self->attach_functor([zones = me->zones, bgp = me->bgp] {
-    zones->forget();
-    bgp->forget();
+  self->attach_functor([me] {
+    me->zones->forget();
+    me->bgp->forget();
+    me->stray_tables.reset();
   });
   warn_of_watch(with);
   apply_recorded(me);
+  me->stray_tables = watch_stray_tables(self, with);
   me->all.supervise([me](const std::string& name, bool failed) {
     auto id = name.find('/') == name.npos ? network_id{"default", name} : network_id::of_key(name);
     if (failed && is_there(me, id)) tell(me->self, actor_of(me, id), apply_network{});

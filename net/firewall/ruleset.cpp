@@ -48,6 +48,16 @@ outcome<std::vector<hooked_chain>> list_base_chains() {
   return out;
 }
 
+outcome<std::set<std::string>> list_table_names() {
+  std::set<std::string> out;
+  TRY(query_nft(NFT_MSG_GETTABLE, NLM_F_DUMP, [&](nlmsghdr* it) {
+    if (int family = static_cast<nfgenmsg*>(nlmsg_data(it))->nfgen_family;
+        family == NFPROTO_INET || family == NFPROTO_BRIDGE)
+      out.insert(netlink::text_of(nft_attribute(it, NFTA_TABLE_NAME)));
+  }));
+  return out;
+}
+
 outcome<firewall_monitor> firewall_monitor::open() {
   firewall_monitor out;
   out.socket_ = TRY(netlink::subscribe(NETLINK_NETFILTER, {NFNLGRP_NFTABLES}));

@@ -17,6 +17,9 @@ struct hooked_chain {
 /// The base chains of the families ip, ip6, inet and bridge. Blocks briefly.
 outcome<std::vector<hooked_chain>> list_base_chains();
 
+/// Of the families inet and bridge. Blocks briefly.
+outcome<std::set<std::string>> list_table_names();
+
 /// Whether the table belongs to a Troupe daemon, not necessarily to this one.
 inline bool is_troupe_table(std::string_view name) { return name.starts_with("troupe-"); }
 

@@ -98,6 +98,14 @@ outcome<bool> apply_firewall(const std::string& name, const firewall_table& cont
   return damaged;
 }
 
+// An owner that claims the name meanwhile writes its tables after this transaction.
+outcome<bool> delete_unclaimed_firewall(const std::string& name) {
+  auto& all = registry();
+  std::lock_guard writing{all.writing};
+  if (std::lock_guard lock{all.lock}; all.wanted.contains(name) || !is_table_name(name)) return false;
+  return run_nft(replacement("inet " + name, "") + replacement("bridge " + name, "")).map([] { return true; });
+}
+
 bool note_firewall_damage(const std::string& name) {
   auto& all = registry();
   std::lock_guard lock{all.lock};

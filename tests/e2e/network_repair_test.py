@@ -45,6 +45,30 @@ class RepairTest(NetworkTest):
         self.daemon.start()
         eventually(lambda: self.host.run("nft", "list", "tables").stdout == own, "only the network's own table")
 
+    def test_a_saved_ruleset_does_not_bring_back_what_was_removed(self):
+        tables = lambda: sorted(self.host.run("nft", "list", "tables").stdout.splitlines())
+        filtered = {"security.mac_filtering": "true"}
+        self.host.run("nft", "add table inet troupe-another.daemon")
+        self.addCleanup(self.host.run, "nft", "delete table inet troupe-another.daemon")
+        with Guest(self.daemon, "stays", nic=filtered), Guest(self.daemon, "closes", nic={"ipv4.address": f"{self.subnet}.11"}) as closes:
+            wanted, saved = tables(), self.daemon.home / "ruleset"
+            self.daemon.lxc("network", "create", "short", "ipv6.address=none")
+            self.daemon.lxc("config", "device", "add", closes.name, "port", "proxy", "nat=true", f"listen=tcp:{self.subnet}.1:8080", f"connect=tcp:{self.subnet}.11:80")
+            with Guest(self.daemon, "goes", nic=filtered):
+                self.assertGreaterEqual(len(tables()), len(wanted) + 3)
+                saved.write_text("flush ruleset\n" + self.host.run("nft", "list", "ruleset").stdout)
+            self.daemon.lxc("config", "device", "remove", closes.name, "port")
+            self.daemon.lxc("network", "delete", "short")
+            self.host.run("nft", "-f", saved)
+            eventually(lambda: tables() == wanted, "only the present tables")
+            self.daemon.stop()
+            self.host.run("nft", "-f", saved)
+            self.daemon.start()
+            eventually(lambda: tables() == wanted, "only the present tables after a restart")
+            deleted = [line for line in (self.daemon.dir / "logs/troupe.log").read_text().splitlines() if "outdated firewall table" in line]
+            self.assertEqual([line for line in deleted if "stays" in line or self.bridge in line], [])
+            self.assertTrue(deleted)
+
     def test_a_deleted_nic_is_plugged_again(self):
         with Guest(self.daemon, "a") as guest:
             events = self.events()
