@@ -20,8 +20,8 @@ namespace {
 
 using description_text = std::optional<std::string>;
 
-// Of a volume: as of other archives, and of a disk.
-constexpr uint64_t stream_bytes_max = uint64_t{64} << 30, machine_bytes_max = uint64_t{1} << 40;
+// As in a migration. An export does not look into its streams, so a lower limit would show only at the restore.
+constexpr uint64_t stream_bytes_max = uint64_t{1} << 44;
 
 outcome<volume_streams*> streams_of(storage_driver& driver) {
   if (driver.traits().backs_up_streams) return driver.streams();
@@ -94,8 +94,7 @@ outcome<description_text> unpack_streams_of(const services& with, const volume_w
       files.push_back(TRY(unnamed_file(with.dir.spool)));
     }
   TRY(check_streams(TRY(unpack_streams(order.kind, order.file, names, files, progress, &stop))));
-  auto series = streams.receive(
-      {order.kind, layout_of(order.kind).has_disk ? machine_bytes_max : stream_bytes_max, request.options});
+  auto series = streams.receive({order.kind, stream_bytes_max, request.options});
   description_text description;
   auto file = files.begin();
   for (auto part : parts)

@@ -104,6 +104,19 @@ class BtrfsToBtrfs(Copies, Kills, Pulls, Pair):
         self.assertTrue(there.read_bytes() == here.read_bytes())
         self.assertLess(there.stat().st_blocks * 512, 3 * mib)
 
+    def test_an_optimized_backup_with_a_huge_sparse_file_is_restored(self):
+        name, offset = self.name("lastlog"), 292 * 1234567890
+        self.near.lxc("storage", "volume", "create", "default", name)
+        here, there = (daemon.dir / f"storage-pools/default/custom/default_{name}/lastlog" for daemon in self.daemons)
+        with here.open("wb") as file:
+            file.seek(offset)
+            file.write(b"login")
+        self.near.lxc("storage", "volume", "export", "default", name, self.near.home / "lastlog.tar", "--optimized-storage")
+        self.far.lxc("storage", "volume", "import", "default", self.near.home / "lastlog.tar")
+        with there.open("rb") as file:
+            file.seek(offset)
+            self.assertEqual(file.read(), b"login")
+
     def test_a_container_with_subvolumes_inside_goes_by_rsync(self):
         name = self.stopped("nested")
         run("btrfs", "subvolume", "create", self.near.dir / f"storage-pools/default/containers/{name}/rootfs/root/inner")
