@@ -101,7 +101,8 @@ class ContractTest(Requests, RolesTest):
 
     def last_actions(self, sample, count):
         events = self.daemon.get("/1.0/events/history?all-projects=true&type=lifecycle&limit=200")
-        return [event["metadata"]["action"] for event in events if event["metadata"]["source"].startswith(sample.url)][-count:]
+        is_about_it = lambda source: source.startswith(sample.url) and not source.startswith(sample.url + "/")  # and not about a child
+        return [event["metadata"]["action"] for event in events if is_about_it(event["metadata"]["source"])][-count:]
 
     @for_each_kind
     def test_rest_creates_lists_updates_renames_and_deletes(self, it):
