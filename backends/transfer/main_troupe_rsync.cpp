@@ -3,7 +3,8 @@
 //   troupe-rsync receive PARENT OPTION...  makes the tree what is sent
 //   troupe-rsync describe PARENT [--changing] [--acls] [--ntacl]  sends the tree's manifest (helper/manifest.hpp)
 //   troupe-rsync verify PARENT [--acls] [--ntacl]  applies a manifest to the tree
-//   troupe-rsync inspect PARENT            exits with 3 if the tree has attributes that only a manifest carries
+//   troupe-rsync inspect PARENT            exits with 3 if the tree has attributes that only a manifest carries,
+//                                          or with --ntacl if it has Samba's ACLs
 //   troupe-rsync salvage PARENT --partial-dir=NAME  after a broken receive with that option
 //   (helper/unfinished_file.hpp)
 // As a program that rsync takes for its remote shell (no other way leads to its protocol on the sending side), it joins
@@ -12,6 +13,7 @@
 #include "backends/transfer/helper/confine.hpp"
 #include "backends/transfer/helper/manifest.hpp"
 #include "backends/transfer/helper/unfinished_file.hpp"
+#include "backends/transfer/trusted_attributes.hpp"
 
 #include <algorithm>
 #include <array>
@@ -19,11 +21,13 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <linux/magic.h>
 #include <poll.h>
 #include <string>
 #include <string_view>
 #include <sys/prctl.h>
 #include <sys/socket.h>
+#include <sys/vfs.h>
 #include <vector>
 
 using namespace troupe;
@@ -35,8 +39,6 @@ constexpr const char* program = "/usr/bin/rsync";
 constexpr int exit_has_attributes = 3;
 // rsync may neither read nor write these attributes, and btrfs lists them nevertheless. The manifest carries them.
 constexpr const char* not_ours = "--filter=-x trusted.*";
-// A receiver may not write these either. Like SELinux's labels, they belong to the sender's host.
-constexpr const char* host_attributes[] = {"--filter=-x security.ima", "--filter=-x security.evm"};
 constexpr std::string_view partial_option = "--partial-dir=";
 
 int refuse(const error& why) {
@@ -74,6 +76,15 @@ transfer::manifest_extras extras_of(const option_list& options) {
 
 int exit_code(const outcome<void>& done) { return done ? 0 : refuse(done.error()); }
 
+// The labels of security modules and the properties of a file system belong to the sender's host, and could not be
+// written. Samba's ACL is the guest's: unless the manifest carries it, it must fail the transfer.
+option_list filters_of_host_attributes() {
+  option_list out{"--filter=+x security.capability", "--filter=+x security.NTACL", "--filter=-x security.*"};
+  if (struct statfs target{}; statfs(".", &target) != 0 || target.f_type != BTRFS_SUPER_MAGIC)
+    out.emplace_back("--filter=-x btrfs.*");
+  return out;
+}
+
 int run_rsync(bool receives, option_list options) {
   // With --acls, rsync fails where a hard link replaces a directory of the base. Both sides have --checksum or neither
   // has, and given an attribute filter --xattrs carries the ACLs too.
@@ -89,8 +100,8 @@ int run_rsync(bool receives, option_list options) {
     // Nanoseconds count: else a file of the same content and second would keep its old time.
     words.insert(words.end(), {"--server", "--modify-window=-1", "-vlogDtpre.iLsfx", "--numeric-ids", "--devices",
                                "--partial", "--sparse", "--super", not_ours});
-    words.insert(words.end(), std::begin(host_attributes), std::end(host_attributes));
     words.insert(words.end(), options.begin(), options.end());
+    std::ranges::copy(filters_of_host_attributes(), std::back_inserter(words));
     words.insert(words.end(), {".", "./"});
   } else {
     words.insert(words.end(), {"-a", "--devices", "--numeric-ids", "--partial", "--sparse", not_ours});
@@ -100,8 +111,8 @@ int run_rsync(bool receives, option_list options) {
   execute(std::move(words));
 }
 
-int inspect(const option_list&) {
-  auto count = transfer::count_trusted_attributes();
+int inspect(const option_list& options) {
+  auto count = transfer::count_attributes(has(options, "--ntacl") ? is_ntacl : is_guests_trusted_attribute);
   if (!count) return refuse(count.error());
   return *count > 0 ? exit_has_attributes : 0;
 }

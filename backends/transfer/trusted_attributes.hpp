@@ -10,4 +10,7 @@ inline bool is_guests_trusted_attribute(std::string_view name) noexcept {
   return name.starts_with("trusted.") && !name.starts_with("trusted.troupe.") && !name.starts_with("trusted.SGI_");
 }
 
+/// Samba keeps a file's Windows permissions there.
+inline bool is_ntacl(std::string_view name) noexcept { return name == "security.NTACL"; }
+
 } // namespace troupe

@@ -235,6 +235,12 @@ outcome<int> run_alone(std::vector<std::string> words, const unique_fd& tree) {
   return child.reap();
 }
 
+outcome<bool> finds_attributes(std::vector<std::string> words, const unique_fd& tree) {
+  auto code = TRY(run_alone(std::move(words), tree));
+  if (code == exit_has_attributes) return true;
+  return check_exit("Listing extended attributes", {code, ""}).map([] { return false; });
+}
+
 std::vector<std::string> manifest_flags(const rsync_session& session) {
   std::vector<std::string> out;
   if (session.manifest_acls) out.emplace_back("--acls");
@@ -275,9 +281,11 @@ outcome<void> rsync_session::salvage(unique_fd tree) const {
 }
 
 outcome<bool> rsync_session::needs_manifest(unique_fd tree) const {
-  auto code = TRY(run_alone({program, "inspect", std::to_string(getpid())}, tree));
-  if (code == exit_has_attributes) return true;
-  return check_exit("Listing extended attributes", {code, ""}).map([] { return false; });
+  return finds_attributes({program, "inspect", std::to_string(getpid())}, tree);
+}
+
+outcome<bool> rsync_session::has_ntacl(unique_fd tree) const {
+  return finds_attributes({program, "inspect", std::to_string(getpid()), "--ntacl"}, tree);
 }
 
 } // namespace troupe

@@ -28,6 +28,7 @@ struct rsync_session {
   outcome<void> salvage(unique_fd tree) const;
   /// Whether the tree has extended attributes that only a manifest carries.
   outcome<bool> needs_manifest(unique_fd tree) const;
+  outcome<bool> has_ntacl(unique_fd tree) const;
 };
 
 } // namespace troupe

@@ -388,6 +388,22 @@ std::string fallback_of(const transfer_header& offer, const transfer_header& ans
   return is_unexplained ? "The target has not accepted " + offer.streams + " streams" : answer.fallback;
 }
 
+// An older release skips Samba's ACLs in a btrfs stream without a word.
+outcome<void> check_keeps_ntacl(const outgoing& what, const transfer_header& answer, const std::string& rsync) {
+  if (answer.streams != "btrfs" || !answer.confirmed || answer.features.manifest_ntacl ||
+      layout_of(what.kind()).has_disk)
+    return {};
+  std::vector volumes{what.volume};
+  for (auto& [offer, volume] : what.snapshots)
+    if (is_wanted(answer, offer.name)) volumes.push_back(volume);
+  for (auto& id : volumes) {
+    auto volume = TRY(what.driver->use(id));
+    if (TRY(rsync_session{rsync}.has_ntacl(TRY(open_volume_mount(volume)))))
+      return fail(fault::unsupported, "The other server would lose Samba's ACLs (security.NTACL); upgrade it first");
+  }
+  return {};
+}
+
 /// The offer, the snapshots and the volume itself. Returns the answer to the offer.
 outcome<transfer_header> send_volumes(transfer_link& to, const outgoing& what, const std::string& rsync,
                                       const send_report& report) {
@@ -405,6 +421,7 @@ outcome<transfer_header> send_volumes(transfer_link& to, const outgoing& what, c
   if (what.live() && !answer->mirrors && std::ranges::any_of(what.devices, is_further_disk))
     return fail(fault::unsupported, "The other server cannot receive a running VM that has more disks than its root "
                                     "disk; upgrade it, or stop the VM");
+  TRY(check_keeps_ntacl(what, *answer, rsync));
   answer->fallback = fallback_of(offer, *answer);
   report.agreed(*answer);
   if (answer->shares_disk) report.terms.shared.emplace_back(what.driver, what.volume);

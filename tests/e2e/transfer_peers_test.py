@@ -86,6 +86,17 @@ class Peers(Pair):
         self.addCleanup(older.close)
         older.program = pathlib.Path(OLDER) / "trouped"
         self.exchange("older", older.start().set_up())
+        older.lxc("storage", "create", "streams", "btrfs", "size=1GiB")
+        for name in ("plain", "samba"):
+            self.near.lxc("storage", "volume", "create", "default", name)
+            (self.near.dir / f"storage-pools/default/custom/default_{name}/file").write_text(name)
+        share = self.near.dir / "storage-pools/default/custom/default_samba/file"
+        os.setxattr(share, "security.NTACL", b"acl")
+        self.lxc("storage", "volume", "move", "near:default/plain", "older:streams/plain")
+        self.assertEqual((older.dir / "storage-pools/streams/custom/default_plain/file").read_text(), "plain")
+        self.lxc("storage", "volume", "move", "near:default/samba", "older:streams/samba", check=False)
+        kept = share if share.exists() else older.dir / "storage-pools/streams/custom/default_samba/file"  # by a release that can
+        self.assertEqual(os.getxattr(kept, "security.NTACL"), b"acl")
 
 
 if __name__ == "__main__":

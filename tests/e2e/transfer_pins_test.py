@@ -327,13 +327,15 @@ class Pins(Pulls, Pair):
             self.near.delete(restored)
         self.assertEqual([tree["root"]["attributes"] for tree in arrived], [{"trusted.overlay.opaque": b"y", "user.rsync.%stat": b"40755 0,0 1:1"}] * 3)
 
-    def test_sambas_acls_follow_each_snapshot_and_the_hosts_measurements_stay_behind(self):
+    def test_sambas_acls_follow_each_snapshot_and_the_hosts_attributes_stay_behind(self):
         name, long = self.small("samba"), b"n" * 300
         with root_of(self.near, name) as root:
             for each in ("changed", "removed"):
                 (root / "root" / each).touch()
                 os.setxattr(root / "root" / each, "security.NTACL", long)
             os.setxattr(root / "root/changed", "security.ima", b"\4\4" + b"h" * 32)
+            os.setxattr(root / "root/changed", "security.SMACK64", b"label")
+            os.setxattr(root / "root/changed", "btrfs.compression", b"zlib")
             os.setxattr(root / "root/changed", "user.after", long)
         self.near.lxc("snapshot", name, "first")
         with root_of(self.near, name) as root:

@@ -10,7 +10,7 @@
 namespace troupe::unpack {
 
 bool keeps_xattr(std::string_view name) noexcept {
-  return name.starts_with("user.") || name == "security.capability" || name == "security.NTACL" ||
+  return name.starts_with("user.") || name == "security.capability" || is_ntacl(name) ||
          name == "system.posix_acl_access" || name == "system.posix_acl_default" || is_guests_trusted_attribute(name);
 }
 

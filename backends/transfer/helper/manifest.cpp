@@ -63,8 +63,7 @@ constexpr std::string_view access_acl = "system.posix_acl_access", default_acl =
 bool is_acl(std::string_view name) { return name == access_acl || name == default_acl; }
 
 bool is_carried(std::string_view name, manifest_extras extras) {
-  return is_guests_trusted_attribute(name) || (extras.acls && is_acl(name)) ||
-         (extras.ntacl && name == "security.NTACL");
+  return is_guests_trusted_attribute(name) || (extras.acls && is_acl(name)) || (extras.ntacl && is_ntacl(name));
 }
 
 outcome<std::vector<std::string>> carried_names(const char* path, manifest_extras extras) {
@@ -234,12 +233,15 @@ outcome<void> apply_manifest(int wire, manifest_extras extras) {
               "The received files (" + digest.text() + ") differ from the source's (" + theirs->substr(0, 100) + ")");
 }
 
-outcome<size_t> count_trusted_attributes() {
-  size_t count = TRY(carried_names(".", {})).size();
-  auto walked = walk(true, [&](const char* path, const struct stat&) {
-    return carried_names(path, {}).map([&](const std::vector<std::string>& names) { count += names.size(); });
-  });
-  return walked.map([&] { return count; });
+outcome<size_t> count_attributes(bool (*counts)(std::string_view name)) {
+  size_t count = 0;
+  auto add = [&](const char* path, const struct stat&) {
+    return carried_names(path, {.ntacl = true}).map([&](const std::vector<std::string>& names) {
+      count += static_cast<size_t>(std::ranges::count_if(names, counts));
+    });
+  };
+  TRY(add(".", {}));
+  return walk(true, add).map([&] { return count; });
 }
 
 outcome<void> remove_extra_links() {

@@ -21,8 +21,8 @@ outcome<void> send_manifest(int wire, bool changing, manifest_extras extras);
 /// Replaces the tree's attributes by those of the manifest. Fails if the tree differs from the sender's.
 outcome<void> apply_manifest(int wire, manifest_extras extras);
 
-/// The number of trusted.* attributes that a manifest of the tree would carry.
-outcome<size_t> count_trusted_attributes();
+/// Among the attributes that a manifest can carry.
+outcome<size_t> count_attributes(bool (*counts)(std::string_view name));
 
 /// Leaves one name of each file that has several. rsync creates the hard links that the sender has, but never splits
 /// those that the receiver has in excess.
