@@ -28,7 +28,8 @@ namespace {
 
 constexpr int archive_at = 3, first_part = 4, first_target = 5; // the helpers' descriptors
 constexpr int pipe_bytes = 1 << 20;
-constexpr uint64_t machine_bytes_max = uint64_t{1} << 40; // of a disk, or of a stream that holds one
+// Of a disk or a stream. An export packs these at any size, so a low limit would show only at the restore.
+constexpr uint64_t disk_bytes_max = uint64_t{1} << 44;
 
 outcome<unique_fd> file_with(const std::string& name, const std::string& content) {
   unique_fd file{memfd_create(name.c_str(), MFD_CLOEXEC)};
@@ -60,7 +61,7 @@ outcome<void> add_part(helper_call::order& what, archive_part& part, int& next) 
 }
 
 outcome<helper_call::order> unpacker(const char* mode, std::string_view what, const unique_fd& archive,
-                                     bool disks = false) {
+                                     bool has_large_files = false) {
   auto program = helper_program("troupe-unpack");
   auto file = read_only_as(archive.get(), archive_at);
   if (!program) return tl::unexpected{program.error()};
@@ -68,7 +69,7 @@ outcome<helper_call::order> unpacker(const char* mode, std::string_view what, co
   helper_call::order out;
   out.noun = "backup unpacker";
   out.words = {*program, mode, std::string{what}, std::to_string(getpid()),
-               std::to_string(disks ? machine_bytes_max : unpack_limits{}.bytes_max)};
+               std::to_string(has_large_files ? disk_bytes_max : unpack_limits{}.bytes_max)};
   out.descriptors.push_back(std::move(*file));
   return out;
 }
@@ -101,7 +102,7 @@ private:
   outcome<void> begin_record() {
     auto before = record_;
     std::memcpy(&record_, header_.data(), sizeof record_);
-    if (record_.tree >= targets_.size() || record_.size > machine_bytes_max || record_.offset > record_.size ||
+    if (record_.tree >= targets_.size() || record_.size > disk_bytes_max || record_.offset > record_.size ||
         record_.length > record_.size - record_.offset)
       return fail(fault::invalid, "The backup has a disk that is too large, or longer than its declared size");
     if (!disk_ || before.tree != record_.tree || before.size != record_.size)
@@ -250,7 +251,7 @@ outcome<std::string> unpack_backup(backup_kind kind, const unique_fd& archive,
 outcome<std::string> unpack_streams(backup_kind kind, const unique_fd& archive, const std::vector<std::string>& trees,
                                     const std::vector<unique_fd>& files, const progress_sink& progress,
                                     const cancel_token* stop) {
-  auto what = TRY(unpacker("streams", layout_of(kind).word, archive, layout_of(kind).has_disk));
+  auto what = TRY(unpacker("streams", layout_of(kind).word, archive, true));
   int next = first_target;
   for (size_t i = 0; i < trees.size(); ++i) {
     auto file = TRY(same_as(files[i].get(), next++));

@@ -117,6 +117,20 @@ class BtrfsToBtrfs(Copies, Kills, Pulls, Pair):
             file.seek(offset)
             self.assertEqual(file.read(), b"login")
 
+    def test_a_backup_of_a_disk_above_one_tebibyte_is_restored(self):
+        name, archive, offset = self.name("vast"), self.near.home / "vast.tar", (2 << 40) - 4096
+        self.near.lxc("storage", "volume", "create", "default", name, "--type=block", "size=2TiB")
+        disk_of = lambda daemon, volume: next(daemon.dir.glob(f"storage-pools/default/*/default_{volume}/root.img"))
+        with disk_of(self.near, name).open("r+b") as disk:
+            disk.seek(offset)
+            disk.write(b"last")
+        for number, options in enumerate(((), ("--optimized-storage",))):
+            self.near.lxc("storage", "volume", "export", "default", name, archive, *options)
+            self.far.lxc("storage", "volume", "import", "default", archive, f"{name}{number}")
+            with disk_of(self.far, f"{name}{number}").open("rb") as disk:
+                disk.seek(offset)
+                self.assertEqual(disk.read(4), b"last", options)
+
     def test_a_container_with_subvolumes_inside_goes_by_rsync(self):
         name = self.stopped("nested")
         run("btrfs", "subvolume", "create", self.near.dir / f"storage-pools/default/containers/{name}/rootfs/root/inner")

@@ -15,9 +15,12 @@ constexpr std::string_view stored_variables = "qemu.nvram", variables = "nvram";
 constexpr std::string_view stored_state = "troupe.state", saved_state = "state";
 constexpr uint64_t variables_max = 4 << 20, tpm_state_max = 4 << 20; // bytes
 
-// Holes of disks count here, too.
-unpack_limits whole_limits(bool disks) {
-  return {.bytes_max = uint64_t{1} << (disks ? 44 : 40), .entries_max = 20'000'000, .path_max = 4096, .depth_max = 204};
+// They also bound what is skipped. An export limits each tree alone, so all trees must fit.
+unpack_limits whole_limits(uint64_t trees = 0, const unpack_limits& of_each = {}) {
+  return {.bytes_max = (uint64_t{1} << 40) + trees * of_each.bytes_max,
+          .entries_max = 20'000'000 + trees * of_each.entries_max,
+          .path_max = 4096,
+          .depth_max = 204};
 }
 
 /// "tpm.DEVICE" if the path is the state of a TPM, else empty.
@@ -60,11 +63,12 @@ tl::unexpected<error> no_directory(std::string_view path) {
 
 } // namespace
 
-backup_judge::backup_judge() : whole_{whole_limits(false), noun}, text_{std::string{index_path}}, wanted_{index_path} {}
+backup_judge::backup_judge() : whole_{whole_limits(), noun}, text_{std::string{index_path}}, wanted_{index_path} {}
 
 backup_judge::backup_judge(const backup_layout& layout, std::vector<std::string> names,
                            const std::vector<tree_sink*>& sinks, unpack_limits of_each)
-    : layout_{&layout}, whole_{whole_limits(layout.has_disk), noun}, text_{"backup/" + names.front() + "/backup.yaml"},
+    : layout_{&layout}, whole_{whole_limits(names.size(), of_each), noun}, text_{"backup/" + names.front() +
+                                                                                 "/backup.yaml"},
       wanted_{layout.is_instance ? "backup/" + names.front() + "/backup.yaml" : ""} {
   for (size_t i = 0; i < names.size(); ++i)
     trees_.push_back({names[i] == whole_archive ? "" : "backup/" + names[i], sinks[i], unpack_rules{of_each, noun}});
