@@ -3,7 +3,9 @@
 #include "actors/images/instance_image.hpp"
 #include "actors/instances/exclusive_disks.hpp"
 #include "actors/instances/image_volumes.hpp"
+#include "actors/instances/instance_rebuild.hpp"
 #include "actors/instances/instance_snapshot.hpp"
+#include "actors/projects/policy.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/versioned_ids.hpp"
@@ -107,6 +109,16 @@ std::string paths_without_disk(const snapshot& records, const spec_record& spec,
   return joined(draft.arriving_disks, ", ");
 }
 
+// What would refuse the snapshot or the switch, and is known now, must not stop the application first.
+outcome<void> check_before_stop(const snapshot& records, const std::shared_ptr<const header>& head,
+                                const spec_record& spec, const chosen_image& image) {
+  if (auto paths = paths_without_disk(records, spec, config_in(spec)); !paths.empty())
+    return fail(fault::wrong_state,
+                "The data in " + paths + " is on the root disk, which an update replaces; move it to a volume first");
+  TRY(check_snapshots_allowed(find_project(records, head->project)));
+  return check_rebuild(records, head, spec, image.properties);
+}
+
 config_map changed_origin(const config_map& before, const config_map& after) {
   config_map out;
   for (const char* key : {"image.oci.server", "image.oci.reference", "image.oci.certificate"})
@@ -167,9 +179,7 @@ outcome<job_request> plan_job(const snapshot& records, const update_application&
   update_plan plan{head->project, update.name, id_of_record(records, {table::instances, key}).id,
                    config_in(spec)["volatile.base_image"], image.fingerprint};
   const bool has_changed = plan.from != plan.to;
-  if (auto paths = paths_without_disk(records, spec, config_in(spec)); has_changed && !paths.empty())
-    return fail(fault::wrong_state,
-                "The data in " + paths + " is on the root disk, which an update replaces; move it to a volume first");
+  if (has_changed) TRY(check_before_stop(records, head, spec, image));
   if (!has_changed) plan.origin = changed_origin(config_in(spec), image.properties);
   if (has_changed) plan.snapshot = free_snapshot_name(records, plan);
   auto disks = has_changed ? TRY(disks_of_snapshot(records, spec, plan, head)) : config_map{};

@@ -1,10 +1,12 @@
+#include "actors/instances/instance_rebuild.hpp"
+
 #include "actors/config/application.hpp"
 #include "actors/images/images.hpp"
 #include "actors/images/instance_image.hpp"
 #include "actors/instances/image_volumes.hpp"
-#include "actors/instances/instance.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/projects/instance_admission.hpp"
+#include "actors/projects/project_claims.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "backends/instance/qemu/guest_hardware.hpp"
@@ -32,7 +34,34 @@ config_map config_with(const chosen_image& image, config_map config) {
   return config;
 }
 
+/// `volumes` receives those that the image declares, and for which the instance has no disk yet.
+outcome<admitted_instance> admit_rebuilt(const snapshot& records, const principal& who, schema::InstanceSpec::Reader is,
+                                         const config_map& properties, image_volumes& volumes) {
+  const auto project = text(is.getProject()), name = text(is.getName());
+  instance_draft wanted{project,
+                        name,
+                        is.getType(),
+                        to_vector(is.getProfiles()),
+                        config_without_image(to_map(is.getConfig())),
+                        to_map(is.getDevices()),
+                        in_project(project, name)};
+  volumes.add_missing(records, properties, wanted);
+  TRY(volumes.check_rights(who, project));
+  return admit(records, who, std::move(wanted));
+}
+
 } // namespace
+
+outcome<void> check_rebuild(const snapshot& records, const std::shared_ptr<const header>& head, const spec_record& spec,
+                            const config_map& properties) {
+  image_volumes volumes;
+  const auto it = TRY(spec.read([&](auto is) { return admit_rebuilt(records, head->who, is, properties, volumes); }));
+  saga unused{.head = head};
+  it.bind(unused);
+  TRY(volumes.create_in(unused, it));
+  if (!unused.claim) return {};
+  return project_claims{}.grant(records, it.wanted().project, it.wanted().name, *unused.claim);
+}
 
 outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envelope<schema::RebuildInstance>& request) {
   auto records = me.with.db.read();
@@ -51,17 +80,8 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
     if (auto own = config_in(*spec); own.contains(qemu::vm_serials_key)) // its cloud-init data may name its disks
       image->properties.insert(own.extract(qemu::vm_serials_key));
     return spec->read([&](schema::InstanceSpec::Reader is) -> outcome<std::shared_ptr<saga>> {
-      instance_draft wanted{me.project,
-                            me.name,
-                            me.type,
-                            to_vector(is.getProfiles()),
-                            config_without_image(to_map(is.getConfig())),
-                            to_map(is.getDevices()),
-                            me.id()};
       image_volumes volumes;
-      volumes.add_missing(records, image->properties, wanted);
-      TRY(volumes.check_rights(request.head->who, me.project));
-      auto it = admit(records, request.head->who, std::move(wanted));
+      auto it = admit_rebuilt(records, request.head->who, is, image->properties, volumes);
       if (!it) return tl::unexpected{it.error()};
       auto pool = text(is.getPool());
       auto plan = instance_saga(me, request.head, "instance.rebuild", "Rebuilding instance");

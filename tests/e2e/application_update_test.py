@@ -115,6 +115,22 @@ class Updates(RegistryTest):
         self.assertIn("/data is on the root disk", self.refusal("update", self.name, self.release(2), "--yes"))
         self.assertEqual(self.state(), "1 user: root")
 
+    def test_what_the_project_refuses_does_not_stop_the_application(self):
+        troupe, project = self.daemon.troupe, self.daemon.name("limited")
+        troupe("project", "create", project, "features.profiles=false", "features.images=false", "limits.disk=50MiB")
+        self.addCleanup(troupe, "project", "delete", project, "--force", "--yes")
+        inside = lambda *words: troupe("--project", project, *words, check=False)
+        url = f"/1.0/instances/app/state?project={project}"
+        troupe("--project", project, "launch", self.release(1), "app", "-d", "root,size=20MiB")
+        pid, image = self.daemon.get(url)["pid"], self.release(2, Volumes={"/data": {}, "/more": {}})
+        self.assertIn("limits.disk", inside("update", "app", image, "--yes").stderr)
+        troupe("project", "set", project, "limits.disk=60MiB", "restricted=true", "restricted.devices.nic=allow")
+        self.assertIn("restricted.snapshots", inside("update", "app", image, "--yes").stderr)
+        self.assertEqual((self.daemon.get(url)["pid"], self.daemon.get(f"/1.0/instances/app/snapshots?project={project}")), (pid, []))
+        troupe("project", "set", project, "restricted.snapshots=allow")
+        troupe("--project", project, "update", "app", image, "--yes")
+        self.assertEqual(inside("exec", "app", "--", "cat", "/data/starts").stdout.split(), ["1", "2"])
+
     def test_on_another_server_it_goes_back_to_before_the_update(self):
         other, troupe, volume = Daemon("dir").start(), self.daemon.troupe, self.instance(self.name)["devices"]["volume-data"]["source"]
         self.addCleanup(other.close)
