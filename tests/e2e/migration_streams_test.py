@@ -131,6 +131,22 @@ class BtrfsToBtrfs(Copies, Kills, Pulls, Pair):
                 disk.seek(offset)
                 self.assertEqual(disk.read(4), b"last", options)
 
+    def test_a_backup_whose_snapshots_add_up_to_over_one_tebibyte_is_restored(self):
+        name, archive, offset = self.name("history"), self.near.home / "history.tar", 60 << 30
+        self.near.lxc("storage", "volume", "create", "default", name)
+        here, there = (daemon.dir / f"storage-pools/default/custom/default_{name}/sparse" for daemon in self.daemons)
+        with here.open("wb") as file:
+            file.seek(offset)
+            file.write(b"last")
+        for number in range(18):
+            self.near.lxc("storage", "volume", "snapshot", "default", name, f"s{number}")
+        self.near.lxc("storage", "volume", "export", "default", name, archive)
+        self.far.lxc("storage", "volume", "import", "default", archive)
+        self.far.lxc("storage", "volume", "restore", "default", name, "s17")
+        with there.open("rb") as file:
+            file.seek(offset)
+            self.assertEqual(file.read(), b"last")
+
     def test_a_container_with_subvolumes_inside_goes_by_rsync(self):
         name = self.stopped("nested")
         run("btrfs", "subvolume", "create", self.near.dir / f"storage-pools/default/containers/{name}/rootfs/root/inner")
