@@ -55,13 +55,16 @@ std::string holding_project(const snapshot& records, const resource_ref& of) {
   return home_of(records, of.project, feature_named(kind->feature));
 }
 
-// The source of a volume's event names the volume's project and then the request's, each unless it is default.
-std::string holding_project(schema::Event::Reader event, const resource_ref& subject) {
+// The source of a volume's event names the volume's project or, if that is default, the request's. Stored events of
+// older releases name both, in that order.
+std::string holding_project(const snapshot& records, schema::Event::Reader event, const resource_ref& subject) {
   if (!subject.type.starts_with("storage_volume")) return subject.project;
   constexpr std::string_view mark = "?project=";
   auto query = view(event.getSource()).substr(subject.path.size());
-  if (subject.project != "default") query = query.substr(0, query.rfind(mark));
-  return query.empty() ? "default" : std::string{query.substr(mark.size())};
+  if (query.empty()) return "default";
+  query.remove_prefix(mark.size());
+  if (auto second = query.find(mark); second != std::string_view::npos) return std::string{query.substr(0, second)};
+  return home_of(records, query, feature::volumes);
 }
 
 /// A path that starts with that of each resource that contains this one.
@@ -75,7 +78,7 @@ public:
 
   bool is_at(const std::string& path) const { return deleted_by_ == 0 && !is_replaced_ && path_ == path; }
 
-  void take(schema::Event::Reader event) {
+  void take(const snapshot& records, schema::Event::Reader event) {
     auto action = view(event.getAction()), verb = action.substr(action.rfind('-') + 1);
     if (action == "cluster-member-events-missed") is_replaced_ = true; // it may have been
     if (deleted_by_ != 0) {
@@ -86,7 +89,7 @@ public:
     if (!has_word("created renamed deleted removed", verb)) return;
     auto subject = subject_of_event(event);
     if (!is_resource_type(subject.type)) return;
-    auto path = nested_path(holding_project(event, subject), subject.path);
+    auto path = nested_path(holding_project(records, event, subject), subject.path);
     bool is_alias = subject.type == "image_alias"; // its name may have slashes
     auto concerns = [&](const std::string& one) { return path_ == one || (!is_alias && path_.starts_with(one + '/')); };
     if (verb == "deleted" || verb == "removed") {
@@ -141,8 +144,8 @@ outcome<void> await_events_of(const services& with, std::vector<member_facts> me
 bool is_same_since(const store& db, const resource_ref& of, uint64_t event) {
   auto path = nested_path(holding_project(db.read(), of), of.path);
   resource_follower follower{path};
-  scan_lifecycle(db, event, [&](const snapshot&, const message<schema::Event>& later) {
-    later.read([&](auto e) { follower.take(e); });
+  scan_lifecycle(db, event, [&](const snapshot& records, const message<schema::Event>& later) {
+    later.read([&](auto e) { follower.take(records, e); });
     return true;
   });
   return follower.is_at(path);
@@ -151,10 +154,10 @@ bool is_same_since(const store& db, const resource_ref& of, uint64_t event) {
 std::set<field_path> fields_updated_since(const store& db, const resource_ref& of, uint64_t event) {
   auto project = holding_project(db.read(), of);
   std::set<field_path> out;
-  scan_lifecycle(db, event, [&](const snapshot&, const message<schema::Event>& later) {
+  scan_lifecycle(db, event, [&](const snapshot& records, const message<schema::Event>& later) {
     later.read([&](schema::Event::Reader e) {
       if (!view(e.getAction()).ends_with("-updated")) return;
-      if (of.id.empty() ? path_of_source(e) != of.path || holding_project(e, subject_of_event(e)) != project
+      if (of.id.empty() ? path_of_source(e) != of.path || holding_project(records, e, subject_of_event(e)) != project
                         : view(e.getResourceId()) != of.id)
         return;
       for (auto one : e.getChanges()) out.insert(to_vector(one.getPath()));
@@ -166,16 +169,16 @@ std::set<field_path> fields_updated_since(const store& db, const resource_ref& o
 
 bool is_used_by_others_since(const store& db, const resource_ref& of, uint64_t event, std::string_view operation) {
   auto path = nested_path(holding_project(db.read(), of), of.path) + '/';
-  auto is_use = [&](schema::Event::Reader e) {
+  auto is_use = [&](const snapshot& records, schema::Event::Reader e) {
     if (e.getRequestor().getUsername().size() == 0 || view(e.getAction()).ends_with("-retrieved")) return false;
     if (view(e.getOperation()) == operation || std::ranges::count(to_vector(e.getAncestors()), operation) > 0)
       return false;
     auto subject = subject_of_event(e);
-    return (nested_path(holding_project(e, subject), subject.path) + '/').starts_with(path);
+    return (nested_path(holding_project(records, e, subject), subject.path) + '/').starts_with(path);
   };
   bool is_used = false;
-  scan_lifecycle(db, event, [&](const snapshot&, const message<schema::Event>& later) {
-    is_used = later.read(is_use);
+  scan_lifecycle(db, event, [&](const snapshot& records, const message<schema::Event>& later) {
+    is_used = later.read([&](auto e) { return is_use(records, e); });
     return !is_used;
   });
   auto is_command = [entity = "instance/" + in_project(of.project, of.name())](schema::Operation::Reader op) {
@@ -196,7 +199,7 @@ bool is_superseded_since(const store& db, uint64_t event, std::string_view opera
 }
 
 bool is_in_same_project(const snapshot& records, const resource_ref& of, schema::Event::Reader event) {
-  return holding_project(records, of) == holding_project(event, of);
+  return holding_project(records, of) == holding_project(records, event, of);
 }
 
 std::optional<message<schema::Event>> event_of_request(const store& db, uint64_t since, std::string_view operation,

@@ -60,11 +60,11 @@ class ApplyGuards(RolesTest):
         return self.daemon.get(reply["operation"] + "/wait")["err"] if status == 202 else reply["error"]
 
     @contextlib.contextmanager
-    def failing_apply(self, document):
+    def failing_apply(self, document, project="default"):
         """The block runs after the document's changes, and before their rollback."""
         with socket.create_server(("127.0.0.1", 0)) as server:
             server.settimeout(COMMAND_SECONDS)
-            reply = self.daemon.request("POST", "/1.0/apply", {"document": {**document, "instances": [instance_from(server, "never")]}})[1]
+            reply = self.daemon.request("POST", f"/1.0/apply?project={project}", {"document": {**document, "instances": [instance_from(server, "never")]}})[1]
             with server.accept()[0]:
                 server.close()
                 yield
@@ -96,6 +96,23 @@ class ApplyGuards(RolesTest):
 
     def partial_rollbacks(self):
         return {one["entity_url"].split("?")[0]: one["last_message"] for one in self.daemon.get("/1.0/warnings?recursion=1") if "not rolled back" in one["type"]}
+
+    def test_a_rollback_spares_a_volume_that_another_client_has_used_in_a_project(self):
+        for own in ("true", "false"):
+            self.must("POST", "/1.0/projects", {"name": "team", "config": {"features.profiles": "false", "features.storage.volumes": own}})
+            with self.failing_apply(volumes("first", "used", "unused", "replaced"), "team"):
+                self.must("POST", f"{VOLUMES}/used/snapshots?project=team", {"name": "theirs"})
+                self.must("DELETE", f"{VOLUMES}/replaced?project=team")
+                self.must("POST", f"{VOLUMES}?project=team", {"name": "replaced"})
+                if own == "true":  # of the same name, but not the apply's
+                    self.must("POST", VOLUMES, {"name": "unused"})
+                    self.must("DELETE", f"{VOLUMES}/unused")
+            names = ("used/snapshots/theirs", "replaced", "unused")
+            self.assertEqual([self.exists(f"{VOLUMES}/{name}?project=team") for name in names], [True, True, False], own)
+            self.assertIn("another client has used it", self.partial_rollbacks()[f"{VOLUMES}/used"])
+            for name in ("used", "replaced"):
+                self.must("DELETE", f"{VOLUMES}/{name}?project=team")
+            self.must("DELETE", "/1.0/projects/team")
 
     def killed_apply(self, word):
         """Returns the name of the running instance that it has created, on a volume and a profile that it has created too."""
