@@ -173,7 +173,7 @@ cloud_steps steps_of(const snapshot& records, const cloud_spec& spec, const job_
 std::vector<member_id> online_members(const snapshot& records) {
   std::vector<member_id> out;
   for (auto& member : all_members(records))
-    if (member.online && records.get(table::cloud, assignment_key(member.id))) out.push_back(member.id);
+    if (is_online(records, member.id) && records.get(table::cloud, assignment_key(member.id))) out.push_back(member.id);
   return out;
 }
 

@@ -1,5 +1,6 @@
 #include "actors/cloud/cloud_records.hpp"
 
+#include "actors/cluster/membership.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "messages/cloud.capnp.h"
 #include "messages/json.hpp"
@@ -117,7 +118,7 @@ bool is_in_service(const cloud_spec& spec, const assignments& members) {
 
 bool is_online(const snapshot& records, member_id id) {
   auto member = find_member(records, id);
-  return member && member->online;
+  return member && member->online && !is_shut_out(records, member->fingerprint);
 }
 
 std::string name_of(cloud_state state) { return nlohmann::json(state); }
