@@ -125,7 +125,7 @@ class Updates(RegistryTest):
         pid, image = self.daemon.get(url)["pid"], self.release(2, Volumes={"/data": {}, "/more": {}})
         self.assertIn("limits.disk", inside("update", "app", image, "--yes").stderr)
         troupe("project", "set", project, "limits.disk=60MiB", "restricted=true", "restricted.devices.nic=allow")
-        self.assertIn("restricted.snapshots", inside("update", "app", image, "--yes").stderr)
+        self.assertIn("does not allow snapshots", inside("update", "app", image, "--yes").stderr)
         self.assertEqual((self.daemon.get(url)["pid"], self.daemon.get(f"/1.0/instances/app/snapshots?project={project}")), (pid, []))
         troupe("project", "set", project, "restricted.snapshots=allow")
         troupe("--project", project, "update", "app", image, "--yes")
