@@ -98,9 +98,9 @@ class ApplyGuards(RolesTest):
         return {one["entity_url"].split("?")[0]: one["last_message"] for one in self.daemon.get("/1.0/warnings?recursion=1") if "not rolled back" in one["type"]}
 
     def test_a_rollback_spares_a_volume_that_another_client_has_used_in_a_project(self):
-        for own in ("true", "false"):
+        for own, home in (("true", "team"), ("false", "default")):
             self.must("POST", "/1.0/projects", {"name": "team", "config": {"features.profiles": "false", "features.storage.volumes": own}})
-            with self.failing_apply(volumes("first", "used", "unused", "replaced"), "team"):
+            with self.failing_apply(volumes("first", "used", "unused", "replaced"), home):
                 self.must("POST", f"{VOLUMES}/used/snapshots?project=team", {"name": "theirs"})
                 self.must("DELETE", f"{VOLUMES}/replaced?project=team")
                 self.must("POST", f"{VOLUMES}?project=team", {"name": "replaced"})
