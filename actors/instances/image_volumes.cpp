@@ -59,7 +59,7 @@ void join_saga(saga& plan, const saga& part, const admitted_instance& it) {
   // A revert goes through the events backwards, and must delete the instance first.
   plan.commit.events.insert(plan.commit.events.begin(), part.commit.events.begin(), part.commit.events.end());
   also_admit(plan, part.admit);
-  if (part.claim && plan.claim && it.project.home_of(feature::volumes) == it.project.name) *plan.claim += *part.claim;
+  if (part.claim && it.project.home_of(feature::volumes) == it.project.name) it.add_claim(plan, *part.claim);
 }
 
 } // namespace

@@ -173,15 +173,21 @@ void admitted_instance::write(schema::InstanceSpec::Builder into, const config_m
 void admitted_instance::bind(saga& plan) const {
   // Who takes no more than before may go on, even where a limit was passed long ago.
   auto had = had_before(*this, wanted_), most = larger(had, use_);
-  if (is_limited(project.config) && most != had) {
-    plan.claim = most;
-    plan.claimant = in_project(wanted_.project, counted_as(wanted_));
-  }
+  if (is_limited(project.config) && most != had) add_claim(plan, {});
   // What no rule is about need not wait for those who change rules, nor they for it.
   if (stays_in_project(wanted_) && !changes_profiles_ && !differ_by_rule(*before, effective)) return;
   plan.admit = [wanted = wanted_, granted = plan.claim.value_or(had)](const snapshot& now) {
     return admit_again(now, wanted, granted);
   };
+}
+
+// A claim counts instead of the instance's record, so it includes the instance even if that does not grow.
+void admitted_instance::add_claim(saga& plan, const project_use& more) const {
+  if (!plan.claim) {
+    plan.claim = larger(had_before(*this, wanted_), use_);
+    plan.claimant = in_project(wanted_.project, counted_as(wanted_));
+  }
+  *plan.claim += more;
 }
 
 outcome<void> check_profiles(const snapshot& records, const project_facts& in, const std::vector<std::string>& names,

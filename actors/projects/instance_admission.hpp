@@ -51,6 +51,8 @@ public:
   void write(schema::InstanceSpec::Builder into, const config_map& config) const;
   /// The saga claims what the instance takes of the limits, and judges it again at its commit.
   void bind(saga& plan) const;
+  /// After `bind`: the saga also claims `more`, for what it creates beside the instance.
+  void add_claim(saga& plan, const project_use& more) const;
 
 private:
   friend outcome<admitted_instance> admit(const snapshot& records, const principal& who, instance_draft wanted);

@@ -122,14 +122,21 @@ class Updates(RegistryTest):
         inside = lambda *words: troupe("--project", project, *words, check=False)
         url = f"/1.0/instances/app/state?project={project}"
         troupe("--project", project, "launch", self.release(1), "app", "-d", "root,size=20MiB")
-        pid, image = self.daemon.get(url)["pid"], self.release(2, Volumes={"/data": {}, "/more": {}})
-        self.assertIn("limits.disk", inside("update", "app", image, "--yes").stderr)
+        pid = self.daemon.get(url)["pid"]
+        for added in (["/more", "/most"], ["/more"]):
+            image = self.release(2, Volumes=dict.fromkeys(["/data", *added], {}))
+            troupe("project", "set", project, f"limits.disk={30 + 20 * len(added)}MiB")  # 10 MiB too little
+            self.assertIn("limits.disk", inside("update", "app", image, "--yes").stderr)
         troupe("project", "set", project, "limits.disk=60MiB", "restricted=true", "restricted.devices.nic=allow")
         self.assertIn("does not allow snapshots", inside("update", "app", image, "--yes").stderr)
         self.assertEqual((self.daemon.get(url)["pid"], self.daemon.get(f"/1.0/instances/app/snapshots?project={project}")), (pid, []))
         troupe("project", "set", project, "restricted.snapshots=allow")
         troupe("--project", project, "update", "app", image, "--yes")
         self.assertEqual(inside("exec", "app", "--", "cat", "/data/starts").stdout.split(), ["1", "2"])
+        troupe("project", "set", project, "limits.disk=80MiB")
+        troupe("--project", project, "stop", "app")
+        two_more = self.registry.push("two-more", script=SERVE, Volumes={"/a": {}, "/b": {}})  # each would fit alone
+        self.assertIn("limits.disk", inside("rebuild", two_more, "app").stderr)
 
     def test_on_another_server_it_goes_back_to_before_the_update(self):
         other, troupe, volume = Daemon("dir").start(), self.daemon.troupe, self.instance(self.name)["devices"]["volume-data"]["source"]
