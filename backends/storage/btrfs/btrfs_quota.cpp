@@ -1,8 +1,11 @@
 #include "backends/storage/btrfs/btrfs_quota.hpp"
 
+#include "messages/unique_fd.hpp"
+
 #include <btrfsutil.h>
 #include <cerrno>
 #include <cstring>
+#include <fcntl.h>
 #include <linux/btrfs.h>
 #include <linux/btrfs_tree.h>
 #include <sys/ioctl.h>
@@ -19,7 +22,11 @@ int set_limit(int subvolume, uint64_t id, uint64_t bytes) {
   wanted.qgroupid = id;
   wanted.lim.flags = BTRFS_QGROUP_LIMIT_MAX_RFER;
   wanted.lim.max_rfer = bytes == 0 ? no_limit : bytes;
-  return ioctl(subvolume, BTRFS_IOC_QGROUP_LIMIT, &wanted) == 0 ? 0 : errno;
+  if (ioctl(subvolume, BTRFS_IOC_QGROUP_LIMIT, &wanted) == 0) return 0;
+  if (errno != EDQUOT) return errno;
+  // Newer kernels charge the change to the subvolume of the descriptor, so a full one is changed from its directory.
+  const unique_fd outside{openat(subvolume, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+  return outside && ioctl(outside.get(), BTRFS_IOC_QGROUP_LIMIT, &wanted) == 0 ? 0 : errno;
 }
 
 bool are_off(int error) { return error == ENOTCONN || error == EINVAL; }
