@@ -85,8 +85,9 @@ set_target_properties(troupe-sinks troupe-web PROPERTIES PREFIX "" LIBRARY_OUTPU
 
 # The first process of an application container. Static, because an image need not have a C library.
 file(GLOB launcher CONFIGURE_DEPENDS instance/application/guest/*.cpp)
-add_executable(troupe-launch ${launcher} helper/worker_threads.cpp instance/frame.cpp storage/btrfs/btrfs_subvolumes.cpp
-  storage/file_copy.cpp storage/tree_copy.cpp storage/tree_remove.cpp instance/application/dhcp_message.cpp ../runtime/base/encoding.cpp ../runtime/base/uuid.cpp)
+add_executable(troupe-launch ${launcher} helper/worker_threads.cpp instance/frame.cpp storage/btrfs/btrfs_quota.cpp
+  storage/btrfs/btrfs_subvolumes.cpp storage/file_copy.cpp storage/tree_copy.cpp storage/tree_remove.cpp
+  instance/application/dhcp_message.cpp ../runtime/base/encoding.cpp ../runtime/base/uuid.cpp)
 troupe_unite(troupe-launch "${launcher}")
 troupe_without_sanitizer(troupe-launch)
 add_dependencies(troupe-launch troupe_messages)

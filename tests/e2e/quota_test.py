@@ -81,6 +81,33 @@ class OnBtrfs(Sized, DaemonTest):
             thread.join()
         return answers
 
+    def test_a_volume_over_its_limit_can_grow_and_be_saved_and_deleted(self):
+        name, troupe = self.launch("full", "-d", "root,size=80MiB"), self.daemon.troupe
+        volume, archive = self.daemon.dir / "storage-pools/default/containers" / name, self.daemon.dir.parent / "full.tar"
+        written = self.daemon.exec(name, "sh", "-c", "dd if=/dev/urandom of=/big bs=1M count=40 conv=fsync 2>/dev/null; sync; md5sum /big").stdout
+
+        def resize(megabytes):
+            self.daemon.lxc("config", "device", "set", name, "root", f"size={megabytes}MiB")
+
+        for has_nested in (False, True):
+            if has_nested:
+                run("btrfs", "subvolume", "create", volume / "rootfs/nested")
+            resize(20)
+            self.assertFalse(self.fits(name, 1))
+            troupe("snapshot", name, "full")
+            for form in ([], ["--optimized-storage"])[:1 if has_nested else 2]:
+                troupe("export", name, archive, "--compression", "none", *form)
+                self.assertGreater(archive.stat().st_size, 40 << 20)
+                archive.unlink()
+            troupe("restart", name, "--force")
+            troupe("restore", name, "full")
+            self.assertFalse(self.fits(name, 1))
+            troupe("copy", name, name + "-copy")
+            troupe("move", name + "-copy", name + "-moved")
+            troupe("delete", name + "-moved", name + "/full")
+            resize(80)
+            self.assertEqual((self.daemon.exec(name, "md5sum", "/big").stdout, self.fits(name, 20)), (written, True))
+
     def test_a_copy_is_refreshed_from_a_source_that_has_outgrown_it(self):
         name, copy = self.launch("growing", "-d", "root,size=20MiB"), self.daemon.name("outgrown")
         self.addCleanup(self.daemon.delete, copy, check=False)

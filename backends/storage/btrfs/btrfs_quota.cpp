@@ -1,5 +1,6 @@
 #include "backends/storage/btrfs/btrfs_quota.hpp"
 
+#include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
 
 #include <btrfsutil.h>
@@ -53,6 +54,14 @@ std::optional<Item> quota_item(int subvolume, uint32_t type, uint64_t id) {
   return found;
 }
 
+/// 0: none, or the caller may not read it.
+uint64_t limit_of(int subvolume) {
+  uint64_t id = 0;
+  auto limit =
+      id_of(subvolume, id) ? quota_item<btrfs_qgroup_limit_item>(subvolume, BTRFS_QGROUP_LIMIT_KEY, id) : std::nullopt;
+  return limit && (le64toh(limit->flags) & BTRFS_QGROUP_LIMIT_MAX_RFER) != 0 ? le64toh(limit->max_rfer) : 0;
+}
+
 // The kernel can give up counting, for example when a large subvolume is deleted, and then enforces no limit until a
 // rescan. It reports that to nobody. A rescan runs in the background, and a refused one is asked for again next time.
 void rescan_if_inconsistent(int subvolume) {
@@ -86,15 +95,17 @@ std::optional<uint64_t> subvolume_usage(int subvolume) noexcept {
   return le64toh(found->rfer);
 }
 
+outcome<void> remove_limit(int subvolume) {
+  return limit_of(subvolume) == 0 ? outcome<void>{} : limit_subvolume(subvolume, 0);
+}
+
 outcome<void> without_limit(int subvolume, const std::function<outcome<void>()>& work) {
-  uint64_t id = 0;
-  auto limit =
-      id_of(subvolume, id) ? quota_item<btrfs_qgroup_limit_item>(subvolume, BTRFS_QGROUP_LIMIT_KEY, id) : std::nullopt;
-  if (!limit) return work();
-  if (int error = set_limit(subvolume, id, 0)) return fail_errno(error, "Cannot lift the size limit of the volume");
+  const auto limit = limit_of(subvolume);
+  if (limit == 0) return work();
+  TRY(limit_subvolume(subvolume, 0));
   auto done = work();
-  int error = set_limit(subvolume, id, le64toh(limit->max_rfer));
-  return error == 0 ? done : fail_errno(error, "Cannot limit the size of the volume");
+  TRY(limit_subvolume(subvolume, limit));
+  return done;
 }
 
 } // namespace troupe

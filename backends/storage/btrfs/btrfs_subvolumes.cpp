@@ -1,5 +1,6 @@
 #include "backends/storage/btrfs/btrfs_subvolumes.hpp"
 
+#include "backends/storage/btrfs/btrfs_quota.hpp"
 #include "backends/storage/tree.hpp"
 #include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
@@ -63,6 +64,20 @@ outcome<void> seal(int target, const std::vector<std::string>& nested) {
   return {};
 }
 
+outcome<void> snapshot_all_nested(int source, int made, const std::string& target) {
+  auto all = nested(source, 0);
+  if (!all) return fail(fault::backend_failed, "Cannot list the subvolumes nested in the source of " + target);
+  for (std::vector<std::string> sealed;;) {
+    char* path = nullptr;
+    auto code = btrfs_util_subvolume_iterator_next(all.get(), &path, nullptr);
+    if (code == BTRFS_UTIL_ERROR_STOP_ITERATION) return seal(made, sealed);
+    if (code == BTRFS_UTIL_ERROR_INO_LOOKUP_FAILED && errno == ENAMETOOLONG) return path_too_long();
+    if (code != BTRFS_UTIL_OK) return failed(code, 0, "Cannot list the subvolumes nested in the source of " + target);
+    std::unique_ptr<char, void (*)(void*)> owned{path, std::free};
+    if (auto done = snapshot_nested(source, made, path, sealed); !done) return done;
+  }
+}
+
 } // namespace
 
 bool is_on_btrfs(int file) noexcept {
@@ -83,7 +98,10 @@ bool is_read_only(int subvolume) noexcept {
 
 bool set_read_only(int subvolume, bool wanted) noexcept {
   if (is_read_only(subvolume) == wanted) return true; // setting it commits a transaction
-  return btrfs_util_set_subvolume_read_only_fd(subvolume, wanted) == BTRFS_UTIL_OK;
+  auto change = [&] { return btrfs_util_set_subvolume_read_only_fd(subvolume, wanted) == BTRFS_UTIL_OK; };
+  if (bool is_changed = change(); is_changed || errno != EDQUOT) return is_changed;
+  auto again = [&] { return change() ? outcome<void>{} : fail_errno(errno, "Cannot change the subvolume"); };
+  return without_limit(subvolume, again).has_value();
 }
 
 outcome<void> make_subvolume(const std::string& path) {
@@ -123,17 +141,8 @@ outcome<void> make_snapshot(int source, const std::string& target) {
   TRY(make_flat_snapshot(source, target, false));
   if (!has_nested_subvolumes(source)) return {};
   unique_fd made{open(target.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)};
-  auto all = nested(source, 0);
-  if (!made || !all) return fail(fault::backend_failed, "Cannot list the subvolumes nested in the source of " + target);
-  for (std::vector<std::string> sealed;;) {
-    char* path = nullptr;
-    auto code = btrfs_util_subvolume_iterator_next(all.get(), &path, nullptr);
-    if (code == BTRFS_UTIL_ERROR_STOP_ITERATION) return seal(made.get(), sealed);
-    if (code == BTRFS_UTIL_ERROR_INO_LOOKUP_FAILED && errno == ENAMETOOLONG) return path_too_long();
-    if (code != BTRFS_UTIL_OK) return failed(code, 0, "Cannot list the subvolumes nested in the source of " + target);
-    std::unique_ptr<char, void (*)(void*)> owned{path, std::free};
-    if (auto done = snapshot_nested(source, made.get(), path, sealed); !done) return done;
-  }
+  if (!made) return fail_errno(errno, "Cannot open the snapshot " + target);
+  return without_limit(made.get(), [&] { return snapshot_all_nested(source, made.get(), target); });
 }
 
 bool has_nested_subvolumes(int subvolume) noexcept {

@@ -46,6 +46,7 @@ outcome<staged_volume> btrfs_driver::stage_from(const volume_id& base) {
   bool is_plain = !has_nested_subvolumes(volume.get());
   auto staged = TRY(is_plain ? layout_.stage() : stage_subvolume());
   TRY(is_plain ? make_snapshot(volume.get(), staged.path) : copy_files(from, staged.path, nested_subvolumes::flatten));
+  TRY(remove_limit(TRY(open_directory(staged.path)).get())); // like any new volume, it is limited once it is filled
   return staged;
 }
 
