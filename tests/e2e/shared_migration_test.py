@@ -117,7 +117,8 @@ class Handover:
         began = time.monotonic()
         source.troupe("move", self.vm, "--target", target.member, timeout=BOOT_SECONDS)
         received = int(target.host.run("grep", "fast:", "/proc/net/dev").stdout.split()[1])
-        self.assertTrue(20e6 < received < 10e6 * (time.monotonic() - began), received)
+        # The interface also counts packet headers, and QEMU does not limit its last round.
+        self.assertTrue(20e6 < received < 1.1 * 10e6 * (time.monotonic() - began), received)
         target.must("PATCH", "/1.0", {"config": {"cluster.migration_bandwidth": "1Mbit"}})
         move = target.request("POST", f"/1.0/instances/{self.vm}?target={source.member}", {"migration": True, "live": True})[1]["operation"]
         eventually(lambda: len(self.qemus()) == 2, "QEMU at the target")
