@@ -294,7 +294,9 @@ std::string state_word(const snapshot& records, const std::optional<cloud_spec>&
 
 outcome<void> check_needs(cloud_host& host, const action_row& row, const planned_change& plan) {
   constexpr std::chrono::seconds election_patience{5};
-  if (is_clustered(host.with.db.read()) && host.with.cluster->time_without_leader() > election_patience)
+  bool has_just_started = std::chrono::steady_clock::now() - host.with.started <= election_patience;
+  if (is_clustered(host.with.db.read()) && !has_just_started &&
+      host.with.cluster->time_without_leader() > election_patience)
     return fail(fault::unavailable, "The cluster has no quorum; start the other members, or if they are lost for good "
                                     "run \"troupe cluster recover\"");
   if (has_word(row.needs, "quorum") && lacks_control_quorum(host.with.db.read(), true))
