@@ -109,7 +109,8 @@ usage_sampler::readings usage_sampler::read_counters(const services& with, std::
   auto running = running_here(with.db.read(), existing); // the read view ends before anything is measured
   for (const auto& one : running) {
     auto values = count_instance(with, one);
-    if (values[usage_cpu] == 0) continue; // it has stopped since
+    // It has stopped since. CPU time alone does not tell: cgroup v1 counts it in ticks, which an idle guest can miss.
+    if (values[usage_cpu] == 0 && values[usage_memory] == 0) continue;
     add_instance_traffic(values, one, links);
     out[one.series] = {values, one.status.read([](auto s) { return s.getBootedAt(); }), one.project};
   }
