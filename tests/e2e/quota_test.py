@@ -1,5 +1,6 @@
 """What a root disk may hold: the device's `size`, on the pools that can, and its refusal on the others."""
 
+import filecmp
 import pathlib
 import shutil
 import tempfile
@@ -97,7 +98,10 @@ class OnBtrfs(Sized, DaemonTest):
             troupe("snapshot", name, "full")
             for form in ([], ["--optimized-storage"])[:1 if has_nested else 2]:
                 troupe("export", name, archive, "--compression", "none", *form)
-                self.assertGreater(archive.stat().st_size, 40 << 20)
+                larger = {"Content-Type": "application/octet-stream", "X-LXD-name": name + "-back", "X-LXD-devices": "root=size%3D80MiB"}
+                self.assertEqual(self.daemon.outcome("POST", "/1.0/instances", archive.read_bytes(), larger), (200, ""))
+                self.assertTrue(filecmp.cmp(volume / "rootfs/big", f"{volume}-back/rootfs/big", shallow=False), form)
+                troupe("delete", name + "-back")
                 archive.unlink()
             troupe("restart", name, "--force")
             troupe("restore", name, "full")
