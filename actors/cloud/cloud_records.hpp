@@ -42,7 +42,7 @@ std::string name_of(const snapshot& records, const assignment& member);
 
 /// Also after a `cloud start` that has started the services, and then failed.
 bool is_in_service(const cloud_spec& spec, const assignments& members);
-/// A member that is shut out is not, even before the heartbeats have marked it offline.
+/// False for a member that is shut out, even if the heartbeats have not yet marked it offline.
 bool is_online(const snapshot& records, member_id id);
 
 std::string name_of(cloud_state state);
