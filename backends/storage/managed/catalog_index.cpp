@@ -273,6 +273,11 @@ void catalog_index::set_title(const held_volume& volume, part_name title) {
   has_work_ = true;
 }
 
+part_name catalog_index::title_of(const held_volume& volume) const {
+  std::lock_guard lock{mutex_};
+  return volume->title;
+}
+
 std::vector<std::pair<held_volume, part_name>> catalog_index::take_misnamed() {
   std::lock_guard lock{mutex_};
   has_work_ = false;

@@ -74,6 +74,7 @@ public:
   outcome<void> hide(const held_volume& volume, const volume_id& as = {});
 
   void set_title(const held_volume& volume, part_name title);
+  part_name title_of(const held_volume& volume) const;
   /// Volumes whose parts may have other names than they should, snapshots last, with those names.
   std::vector<std::pair<held_volume, part_name>> take_misnamed();
   /// `take_misnamed` returns it again, but it does not count for `has_work`.

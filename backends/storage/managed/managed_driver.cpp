@@ -243,6 +243,11 @@ pool_health managed_driver::find_troubles() {
 pool_health managed_driver::check() {
   auto health = find_troubles();
   health.repairs = pool_->store->take_repairs();
+  if (health.troubles.contains(pool_trouble::unavailable)) return health;
+  if (auto lost = lost_volumes_.describe(*pool_); !lost.empty()) {
+    auto& text = health.troubles[pool_trouble::degraded];
+    text += text.empty() ? lost : ". " + lost;
+  }
   return health;
 }
 
@@ -257,6 +262,7 @@ outcome<void> managed_driver::purge_trash() {
 
 outcome<void> managed_driver::empty_trash() {
   auto done = tidy_pool(*pool_, static_cast<bool>(pool_->place.aside));
+  if (done) done = require_no_strays(*pool_);
   has_busy_trash_ = !done;
   return done;
 }

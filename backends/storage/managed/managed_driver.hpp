@@ -1,5 +1,6 @@
 #pragma once
 
+#include "backends/storage/managed/lost_volumes.hpp"
 #include "backends/storage/managed/managed_pool.hpp"
 #include "backends/storage/volume_streams.hpp"
 
@@ -76,6 +77,7 @@ private:
   std::mutex changing_; // create, open, close, destroy, grow
   bool has_settled_ = false;
   std::atomic<bool> has_busy_trash_ = false;
+  lost_volumes lost_volumes_;
 };
 
 /// The driver of the managed pool that was last opened in that directory, and the config that finds it again.

@@ -86,5 +86,7 @@ outcome<void> shrink_files(const managed_pool_ptr& pool, const held_volume& volu
 /// Removes the parts of hidden volumes, and gives parts the names that their volumes have now. `in_use` names what
 /// keeps a part open. `patient`: a part that was busy is tried again only after a delay.
 outcome<void> tidy_pool(managed_pool& pool, bool patient);
+/// `in_use` names a part of a deleted volume that the catalog has lost track of.
+outcome<void> require_no_strays(managed_pool& pool);
 
 } // namespace troupe

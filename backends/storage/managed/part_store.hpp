@@ -139,6 +139,10 @@ public:
   virtual std::vector<std::string> take_repairs() { return {}; }
   /// Removes what `detach` could not.
   virtual void tidy() {}
+  /// Whether it has read the list of its parts since the last call, so that `has` may contradict the catalog.
+  virtual bool take_new_listing() { return false; }
+  /// `in_use` if a part has a handle that the catalog does not name. Such a part is never destroyed.
+  virtual outcome<void> require_no_strays(const handle_test&) { return {}; }
   /// How a volume of another member gets into this one's catalog. Null: no other member reaches the pool.
   virtual shared_parts* shared() { return nullptr; }
   virtual std::unique_ptr<volume_streams> make_streams(const std::shared_ptr<managed_pool>& pool);

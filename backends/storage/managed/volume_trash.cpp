@@ -84,4 +84,9 @@ outcome<void> tidy_pool(managed_pool& pool, bool patient) {
   }
 }
 
+outcome<void> require_no_strays(managed_pool& pool) {
+  std::lock_guard lock{pool.tidying};
+  return pool.store->require_no_strays([&](const std::string& handle) { return pool.index.references_to(handle) > 0; });
+}
+
 } // namespace troupe

@@ -19,12 +19,20 @@ for name in string.gmatch(arguments.names, "[^ ]+") do
 end
 return out)";
 
+constexpr const char* own_property_program = R"(
+local arguments = ...
+if not zfs.exists(arguments.dataset) then return {} end
+local value, source = zfs.get_prop(arguments.dataset, arguments.name)
+local is_own = source == arguments.dataset or source == "$recvd"
+return {value = is_own and value or ""})";
+
 constexpr const char* snapshots_program = R"(
 local arguments, out = ..., {}
 local function add(snapshot)
   local clones = {}
   for clone in zfs.list.clones(snapshot) do clones[clone] = "" end
-  out[snapshot] = {txg = tostring((zfs.get_prop(snapshot, "createtxg"))), clones = clones}
+  local txg, guid = zfs.get_prop(snapshot, "createtxg"), (zfs.get_prop(snapshot, "guid"))
+  out[snapshot] = {txg = tostring(txg), guid = tostring(guid), clones = clones}
 end
 if not zfs.exists(arguments.dataset) then return out end
 if string.find(arguments.dataset, "@", 1, true) then
@@ -74,6 +82,10 @@ nlohmann::json program_request(const char* call, const char* program, const std:
   return {{"call", call}, {"name", zpool_of(dataset)}, {"other", program}, {"properties", arguments}};
 }
 
+uint64_t txg_in(const nlohmann::json& snapshot) {
+  return parse_number<uint64_t>(snapshot.value("txg", "")).value_or(0);
+}
+
 bool is_read_only(const outcome<nlohmann::json>& answer) {
   return !answer && answer.error().code == fault::wrong_state;
 }
@@ -110,7 +122,7 @@ outcome<nlohmann::json> zfs_calls::ask(const nlohmann::json& request, const std:
   return call(request, what, -1, question_deadline);
 }
 
-// The kernel runs no channel program on a read-only zpool, so these two ask the `zfs` command there.
+// The kernel runs no channel program on a read-only zpool, so these three ask the `zfs` command there.
 outcome<config_map> zfs_calls::properties(const std::string& dataset, std::string_view names) {
   auto request = program_request("read", properties_program, dataset, {{"names", std::string{names}}});
   auto answer = ask(request, "Cannot read the properties of " + dataset);
@@ -122,6 +134,18 @@ outcome<config_map> zfs_calls::properties(const std::string& dataset, std::strin
   for (auto line : split_nonempty(listed, '\n'))
     if (auto row = split(line, '\t'); row.size() == 2 && row[1] != "-") out.emplace(row[0], row[1]);
   return out;
+}
+
+outcome<std::optional<std::string>> zfs_calls::own_property(const std::string& dataset, const std::string& name) {
+  auto answer = ask(program_request("read", own_property_program, dataset, {{"name", name}}),
+                    "Cannot read the properties of " + dataset);
+  if (is_read_only(answer)) {
+    if (!TRY(exists(dataset))) return std::nullopt;
+    return TRY(run({"zfs", "get", "-H", "-s", "local,received", "-o", "value", name, dataset}));
+  }
+  const auto found = TRY(std::move(answer));
+  if (!found.contains("value")) return std::nullopt;
+  return found.value("value", "");
 }
 
 outcome<bool> zfs_calls::exists(const std::string& dataset) {
@@ -155,29 +179,29 @@ outcome<std::vector<zfs_snapshot_facts>> zfs_calls::snapshots(const std::string&
       TRY(ask(program_request("read", snapshots_program, dataset, {}), "Cannot list the snapshots of " + dataset));
   std::vector<zfs_snapshot_facts> out;
   for (auto& [name, facts] : all.items()) {
-    auto& added =
-        out.emplace_back(zfs_snapshot_facts{name, parse_number<uint64_t>(facts.value("txg", "")).value_or(0), {}});
+    auto& added = out.emplace_back(zfs_snapshot_facts{name, {txg_in(facts), facts.value("guid", "")}});
     for (auto& clone : facts["clones"].items()) added.clones.push_back(clone.key());
   }
-  std::ranges::sort(out, {}, &zfs_snapshot_facts::txg);
+  std::ranges::sort(out, {}, &zfs_snapshot_facts::id);
   return out;
 }
 
-outcome<std::vector<std::pair<std::string, std::string>>> zfs_calls::labelled_snapshots(const std::string& dataset,
-                                                                                        const std::string& property) {
+outcome<std::vector<zfs_labelled_snapshot>> zfs_calls::labelled_snapshots(const std::string& dataset,
+                                                                          const std::string& property) {
   auto answer = call(program_request("read", labelled_program, dataset, {{"property", property}}),
                      "Cannot list the snapshots of " + dataset, -1, change_deadline);
-  std::vector<std::pair<std::string, std::string>> out;
+  std::vector<zfs_labelled_snapshot> out;
   if (is_read_only(answer)) {
-    auto listed = TRY(
-        run({"zfs", "list", "-H", "-d", "1", "-t", "snapshot", "-s", "createtxg", "-o", "name," + property, dataset}));
+    auto fields = "name," + property + ",createtxg";
+    auto listed = TRY(run({"zfs", "list", "-H", "-p", "-d", "1", "-t", "snapshot", "-o", fields, dataset}));
     for (auto line : split_nonempty(listed, '\n'))
-      if (auto row = split(line, '\t'); row.size() == 2) out.emplace_back(row[0], row[1]);
+      if (auto row = split(line, '\t'); row.size() == 3)
+        out.push_back({std::string{row[0]}, std::string{row[1]}, parse_number<uint64_t>(row[2]).value_or(0)});
     return out;
   }
   const auto all = TRY(std::move(answer));
-  for (const auto& each : all.items()) out.emplace_back(each.key(), each.value().value("label", ""));
-  std::ranges::sort(out, {}, [&](auto& one) { return parse_number<uint64_t>(all[one.first].value("txg", "")); });
+  for (const auto& each : all.items())
+    out.push_back({each.key(), each.value().value("label", ""), txg_in(each.value())});
   return out;
 }
 

@@ -2,9 +2,11 @@
 
 #include "backends/storage/managed/part_store.hpp"
 #include "backends/storage/managed/storage_worker.hpp"
+#include "backends/storage/zfs/zfs_names.hpp"
 
 #include <atomic>
 #include <chrono>
+#include <compare>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -15,10 +17,24 @@ inline constexpr worker_program zfs_program{"troupe-zfs", "ZFS does not answer; 
 /// `already_exists`, and EROFS `wrong_state`.
 outcome<nlohmann::json> value_of_answer(const nlohmann::json& answer, const std::string& what);
 
+/// Identifies a snapshot in its zpool through renames and promotions. A received copy has the GUID of its source, but
+/// another transaction. IDs are ordered by age.
+struct zfs_snapshot_id {
+  uint64_t txg = 0;
+  std::string guid;
+
+  friend std::strong_ordering operator<=>(const zfs_snapshot_id&, const zfs_snapshot_id&) = default;
+};
+
 struct zfs_snapshot_facts {
   std::string name;
+  zfs_snapshot_id id;
+  std::vector<std::string> clones = {};
+};
+
+struct zfs_labelled_snapshot {
+  std::string name, label;
   uint64_t txg = 0;
-  std::vector<std::string> clones;
 };
 
 struct zfs_property {
@@ -35,16 +51,18 @@ public:
   outcome<nlohmann::json> ask(const nlohmann::json& request, const std::string& what);
   /// `names`: separated by spaces. Those that the dataset lacks are left out.
   outcome<config_map> properties(const std::string& dataset, std::string_view names);
+  /// The value of a user property; empty if it is unset or only inherited. nullopt: the dataset does not exist.
+  outcome<std::optional<std::string>> own_property(const std::string& dataset, const std::string& name);
   outcome<bool> exists(const std::string& dataset);
   outcome<uint64_t> number(const std::string& dataset, std::string_view property);
   /// In few transactions. All datasets are in the zpool of `root`.
   outcome<void> set_user_properties(const std::string& root, std::span<const zfs_property> properties);
   /// Oldest first. For a snapshot: only itself.
   outcome<std::vector<zfs_snapshot_facts>> snapshots(const std::string& dataset);
-  /// The names and values of those snapshots that have that user property or may be named by a handle, oldest first.
-  /// It costs far less for each of the others than `zfs list`.
-  outcome<std::vector<std::pair<std::string, std::string>>> labelled_snapshots(const std::string& dataset,
-                                                                               const std::string& property);
+  /// The snapshots that have that user property or may be named by a handle, in no order. It costs far less for each
+  /// of the others than `zfs list`.
+  outcome<std::vector<zfs_labelled_snapshot>> labelled_snapshots(const std::string& dataset,
+                                                                 const std::string& property);
   /// All datasets below it. With a `suffix` such as "@one": their snapshots of that name.
   outcome<std::vector<std::string>> descendants(const std::string& dataset, const std::string& suffix);
   /// Whether a change has timed out since the last call. It may have been made all the same.
@@ -60,8 +78,5 @@ private:
   std::atomic<bool> has_timed_out_ = false;
   worker_pool workers_{zfs_program};
 };
-
-/// "tank" of "tank/lxd/c1@one".
-inline std::string zpool_of(std::string_view name) { return std::string{name.substr(0, name.find_first_of("/@"))}; }
 
 } // namespace troupe

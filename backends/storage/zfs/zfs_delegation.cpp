@@ -28,6 +28,7 @@ outcome<void> check_delegation(const part_request& part) {
 
 outcome<std::string> zfs_store::delegate(const part_request& wanted) {
   TRY(check_delegation(wanted));
+  TRY(confirm(wanted.handle));
   auto naming = lock_names();
   auto part = TRY(find_part(wanted.handle));
   if (!part.is_zoned) TRY(calls_.run({"zfs", "set", "-u", "zoned=on", part.name}));
@@ -109,9 +110,7 @@ outcome<bool> zfs_store::destroy_tree(const std::string& dataset, const handle_t
   if (std::ranges::any_of(handles, is_in_catalog)) return false;
   if (auto gone = calls_.run({"zfs", "destroy", "-r", dataset}); !gone && TRY(calls_.exists(dataset)))
     return fail(fault::in_use, "The deleted volume " + dataset + " cannot be destroyed: " + gone.error().message);
-  lock.lock();
-  for (auto& handle : handles)
-    if (auto part = parts_.extract(handle)) handles_.erase(part.mapped().name);
+  for (auto& handle : handles) forget(handle);
   return true;
 }
 

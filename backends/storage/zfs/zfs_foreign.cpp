@@ -116,19 +116,19 @@ outcome<void> zfs_store::erase_contents(const std::string& handle) {
 
 // A program that takes snapshots recursively goes on with a deleted dataset, so that is never without any. It is
 // emptied, and destroyed when only snapshots of its empty state are left. True: these are gone.
-outcome<bool> zfs_store::outlast_foreign_snapshots(const std::string& handle) {
+outcome<bool> zfs_store::outlast_foreign_snapshots(const std::string& handle, const handle_test& is_in_catalog) {
   auto name = TRY(find_part(handle)).name;
   auto last_with_data = parse_number<uint64_t>(get(TRY(calls_.properties(name, emptied_property)), emptied_property));
   if (!last_with_data) TRY(erase_contents(handle));
   auto snapshots = TRY(calls_.snapshots(name));
   if (snapshots.empty()) return true;
   if (!last_with_data) {
-    last_with_data = snapshots.back().txg;
+    last_with_data = snapshots.back().id.txg;
     zfs_property mark{name, emptied_property, std::to_string(*last_with_data)};
     TRY(calls_.set_user_properties(name, {&mark, 1}));
   }
-  if (std::ranges::any_of(snapshots, [&](auto& one) { return is_taken(one.name); })) return false;
-  if (snapshots.front().txg <= *last_with_data)
+  if (std::ranges::any_of(snapshots, [&](auto& one) { return is_in_catalog(handle_named(one.name)); })) return false;
+  if (snapshots.front().id.txg <= *last_with_data)
     return fail(fault::in_use, "A deleted volume keeps " + std::to_string(TRY(calls_.number(name, "used")) >> 20) +
                                    " MiB until its foreign snapshots expire; to free that now, run: zfs destroy " +
                                    name + "@%");

@@ -1,4 +1,3 @@
-#include "backends/storage/managed/host_scans.hpp"
 #include "backends/storage/zfs/zfs_store.hpp"
 #include "backends/storage/zfs/zvol_device.hpp"
 #include "messages/try.hpp"
@@ -6,7 +5,7 @@
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 
-#include <sys/stat.h>
+#include <algorithm>
 
 namespace troupe {
 namespace {
@@ -14,11 +13,6 @@ namespace {
 constexpr int volmode_dev = 2, canmount_noauto = 2;
 constexpr size_t zfs_name_max = 255, snapshot_name_max = 80;
 constexpr std::chrono::seconds device_time{60};
-
-bool is_snapshot_name(std::string_view name) { return name.find('@') != name.npos; }
-std::string dataset_of(std::string_view name) { return std::string{name.substr(0, name.find('@'))}; }
-std::string last_component(std::string_view name) { return std::string{name.substr(name.find_last_of("/@") + 1)}; }
-std::string key_of_handle(std::string_view handle) { return std::string{handle.substr(0, handle.find('.'))}; }
 
 uint64_t volume_block_size(const config_map& options) {
   return std::min<uint64_t>(parse_size(get(options, "zfs.blocksize")).value_or(16 << 10), 128 << 10);
@@ -50,101 +44,7 @@ nlohmann::json first_properties(const part_request& part) {
   return limits;
 }
 
-/// The name, type, volmode, zoned and label of each dataset that may be a part, oldest first, and then of their
-/// snapshots.
-outcome<std::vector<std::vector<std::string>>> list_parts(zfs_calls& calls, const std::string& root) {
-  auto fields = std::string{"name,type,volmode,zoned,"} + dataset_property;
-  auto listed = TRY(calls.run(
-      {"zfs", "list", "-H", "-p", "-d", "3", "-t", "filesystem,volume", "-s", "createtxg", "-o", fields, root}));
-  std::vector<std::vector<std::string>> out, snapshots;
-  for (auto line : split_nonempty(listed, '\n')) {
-    auto row = split(line, '\t');
-    if (row.size() != 5 || !row[0].starts_with(root + '/')) continue;
-    auto own = row[0].substr(root.size() + 1);
-    if (std::ranges::count(own, '/') != (own.starts_with("deleted/") ? 2 : 1)) continue;
-    out.emplace_back(row.begin(), row.end());
-    for (auto all = TRY(calls.labelled_snapshots(out.back()[0], snapshot_property)); auto& [name, label] : all)
-      snapshots.push_back({name, "snapshot", "", "", label});
-  }
-  std::ranges::move(snapshots, std::back_inserter(out));
-  return out;
-}
-
 } // namespace
-
-bool is_handle(std::string_view name) {
-  if (name.ends_with(disk_suffix)) name.remove_suffix(disk_suffix.size());
-  return name.size() == 36 && name[8] == '-' && name.find_first_not_of("0123456789abcdef-") == name.npos;
-}
-
-bool is_zfs_component(std::string_view name) {
-  auto is_allowed = [](unsigned char c) {
-    return std::isalnum(c) != 0 || c == '_' || c == '-' || c == '.' || c == ':';
-  };
-  return !name.empty() && name != "." && name != ".." && std::ranges::all_of(name, is_allowed);
-}
-
-outcome<void> zfs_store::load_parts() {
-  std::unique_lock naming{naming_};
-  auto root = base();
-  auto rows = TRY(list_parts(calls_, root));
-  std::lock_guard lock{mutex_};
-  auto before = std::exchange(parts_, {});
-  handles_.clear();
-  for (auto& row : rows) {
-    const auto &name = row[0], &label = row[4];
-    if (name.starts_with(root + "/deleted/views/") && !is_snapshot_name(name)) {
-      unused_views_.insert(name);
-      continue;
-    }
-    bool is_labelled = is_handle(label) && !is_handle(last_component(name));
-    auto handle = is_labelled ? label : last_component(name);
-    zfs_part part{name, row[1] == "volume", is_labelled, row[2] == "dev", row[3] == "on"};
-    if (auto dataset = handles_.find(dataset_of(name)); dataset != handles_.end()) {
-      part.is_zvol = parts_[dataset->second].is_zvol;
-      if (part.is_labelled && dataset->second.ends_with(disk_suffix))
-        handle = key_of_handle(handle) + std::string{disk_suffix};
-    }
-    // A later one with the same handle is an administrator's copy.
-    if (is_handle(handle) && parts_.emplace(handle, std::move(part)).second) handles_[name] = handle;
-  }
-  for (auto& [handle, part] : before) // these may be in the middle of their creation
-    if (!parts_.contains(handle) && handles_.emplace(part.name, handle).second) parts_[handle] = part;
-  return {};
-}
-
-outcome<zfs_store::zfs_part> zfs_store::find_part(const std::string& handle) const {
-  std::lock_guard lock{mutex_};
-  if (auto at = parts_.find(handle); at != parts_.end()) {
-    auto part = at->second;
-    if (auto dataset = handles_.find(dataset_of(part.name)); dataset != handles_.end())
-      part.is_zoned = parts_.at(dataset->second).is_zoned;
-    return part;
-  }
-  return fail(fault::backend_failed, "The dataset or snapshot with the handle " + handle + " is missing from " + base_);
-}
-
-void zfs_store::remember(const std::string& handle, zfs_part part) {
-  std::lock_guard lock{mutex_};
-  handles_[part.name] = handle;
-  parts_[handle] = std::move(part);
-}
-
-void zfs_store::change_part(const std::string& handle, const std::function<void(zfs_part&)>& change) {
-  std::lock_guard lock{mutex_};
-  if (auto at = parts_.find(handle); at != parts_.end()) change(at->second);
-}
-
-bool zfs_store::is_taken(const std::string& name) const {
-  std::lock_guard lock{mutex_};
-  return handles_.contains(name);
-}
-
-bool zfs_store::is_zoned(const std::string& dataset) const {
-  std::lock_guard lock{mutex_};
-  auto at = handles_.find(dataset);
-  return at != handles_.end() && parts_.at(at->second).is_zoned;
-}
 
 std::string zfs_store::name_by_handle(const std::string& kind, const std::string& handle) const {
   return base() + '/' + kind + '/' + handle;
@@ -175,6 +75,7 @@ outcome<void> zfs_store::create_part(const part_request& wanted) {
 
 outcome<void> zfs_store::clone_part(const part_request& wanted) {
   TRY(check_delegation(wanted));
+  TRY(confirm(wanted.source));
   auto naming = lock_names();
   auto part = wanted;
   auto origin = TRY(find_part(part.source));
@@ -193,6 +94,7 @@ outcome<void> zfs_store::clone_part(const part_request& wanted) {
 }
 
 outcome<void> zfs_store::snapshot_parts(std::span<const part_request> parts) {
+  for (const auto& part : parts) TRY(confirm(part.source));
   auto naming = lock_names();
   if (auto first = TRY(find_part(parts[0].source)); first.is_zoned) return snapshot_tree(parts[0].handle, first);
   auto take = [&](const std::string& title) -> outcome<void> {
@@ -232,6 +134,7 @@ outcome<attached_part> zfs_store::attach_view(const std::string& snapshot) {
 }
 
 outcome<attached_part> zfs_store::attach(const std::string& handle) {
+  TRY(confirm(handle));
   auto naming = std::make_shared<std::shared_lock<std::shared_mutex>>(naming_);
   auto part = TRY(find_part(handle));
   if (!part.is_zvol) return attached_part{.handle = handle, .source = part.name, .name_lock = std::move(naming)};
@@ -280,6 +183,7 @@ outcome<uint64_t> zfs_store::size_of(const std::string& handle) {
 
 outcome<void> zfs_store::resize(const part_request& wanted) {
   TRY(check_delegation(wanted));
+  TRY(confirm(wanted.handle));
   auto naming = lock_names();
   auto part = wanted;
   auto name = TRY(find_part(part.handle)).name;
@@ -312,8 +216,10 @@ outcome<bool> zfs_store::set_name(const std::string& handle, const std::string& 
   auto part = TRY(find_part(handle));
   if (part.name == name || (part.is_zoned && is_snapshot_name(name))) return true;
   if (is_taken(name)) return false;
+  TRY(confirm(handle));
+  if (TRY(find_part(handle)).name != part.name) return false; // an administrator has moved it
   if (!part.is_labelled && last_component(name) != handle) {
-    zfs_property label{part.name, is_snapshot_name(name) ? snapshot_property : dataset_property, handle};
+    zfs_property label{part.name, label_property_of(name), handle};
     TRY(calls_.set_user_properties(part.name, {&label, 1}));
     change_part(handle, [](zfs_part& now) { now.is_labelled = true; });
   }
@@ -322,122 +228,23 @@ outcome<bool> zfs_store::set_name(const std::string& handle, const std::string& 
       calls_.change({{"call", "rename"}, {"name", part.name}, {"other", name}}, "Cannot rename " + part.name);
   if (!renamed && renamed.error().code == fault::already_exists) return false; // an administrator's has the name
   TRY(renamed);
-  std::lock_guard lock{mutex_};
-  std::vector<std::string> moved{handle};
-  for (auto at = handles_.lower_bound(part.name + '@'); at != handles_.end() && at->first.starts_with(part.name + '@');
-       ++at)
-    moved.push_back(at->second);
-  for (auto& each : moved) {
-    handles_.erase(parts_[each].name);
-    handles_[parts_[each].name.replace(0, part.name.size(), name)] = each;
-  }
+  note_new_name(part.name, name);
   return true;
 }
 
 // A snapshot is named only in the dataset of the volume that it is of: a copy shares it under whatever name it has.
+// No dataset gets a user's name that looks like a handle. One that has such a name from LXD keeps it.
 outcome<bool> zfs_store::rename(const std::string& handle, const part_name& name) {
   if (calls_.take_timeout()) TRY(load_parts());
+  if (!has(handle)) return true; // the pool reports the loss
   auto now = TRY(find_part(handle)).name;
   auto dataset = lxd_name(name, handle.ends_with(disk_suffix));
+  if (is_handle(last_component(dataset)) && dataset != dataset_of(now)) dataset.clear();
   if (!is_snapshot_name(now)) return set_name(handle, dataset.empty() ? name_by_handle(name.kind, handle) : dataset);
   if (dataset != dataset_of(now)) return dataset.empty();
   auto title = name.snapshot.empty() ? "readonly" : "snapshot-" + name.snapshot;
   return set_name(handle,
                   dataset + '@' + (is_zfs_component(title) && title.size() <= snapshot_name_max ? title : handle));
-}
-
-outcome<bool> zfs_store::remove_snapshot(const std::string& handle, const zfs_part& part) {
-  auto facts = TRY(calls_.snapshots(part.name));
-  auto needs_it = [&](auto& clone) { return !part.is_zoned || !clone.starts_with(dataset_of(part.name) + '/'); };
-  if (!facts.empty() && std::ranges::any_of(facts[0].clones, needs_it))
-    return set_name(handle, dataset_of(part.name) + '@' + handle).map([](bool) { return false; });
-  if (part.is_zoned) {
-    auto all = TRY(descendants_of(part));
-    all.push_back(part.name);
-    return destroy_deferred(all).map([] { return true; });
-  }
-  return calls_.change({{"call", "destroy_snapshots"}, {"names", {{part.name, true}}}}, "Cannot destroy " + part.name)
-      .map([] { return true; });
-}
-
-outcome<bool> zfs_store::promote(const std::string& clone, const std::string& origin) {
-  std::unique_lock naming{naming_};
-  // A quota, a snapshot in use or two of one name prevent it, and then all stays as it is.
-  if (!calls_.change({{"call", "promote"}, {"name", clone}}, "Cannot promote " + clone)) return false;
-  auto snapshots = TRY(calls_.snapshots(clone));
-  std::lock_guard lock{mutex_};
-  for (auto& each : snapshots)
-    if (auto was = handles_.extract(origin + '@' + last_component(each.name))) {
-      parts_[was.mapped()].name = each.name;
-      handles_[each.name] = was.mapped();
-    }
-  return true;
-}
-
-// True: it has lost snapshots to a clone. The clone that has taken its name, as after a restore, or else its only one
-// gets them, which leaves the layout that LXD has. An image keeps its own.
-outcome<bool> zfs_store::keep_for_snapshots(const std::string& handle,
-                                            const std::vector<zfs_snapshot_facts>& snapshots) {
-  auto part = TRY(find_part(handle));
-  auto deleted = base() + "/deleted/";
-  std::vector<std::string> clones;
-  for (auto& each : snapshots)
-    std::ranges::copy_if(each.clones, std::back_inserter(clones), [&](auto& clone) {
-      return !clone.starts_with(deleted) && is_taken(clone) && !is_zoned(clone);
-    });
-  if (std::ranges::count(clones, part.was_named) > 0) clones = {part.was_named};
-  if (clones.size() == 1 && !part.name.starts_with(deleted + "images/") && TRY(promote(clones[0], part.name)))
-    return true;
-  auto is_own = [&](auto& snapshot) { return is_taken(part.name + '@' + last_component(snapshot.name)); };
-  if (!std::ranges::all_of(snapshots, is_own)) return outlast_foreign_snapshots(handle);
-  if (part.is_rolled_back) return false;
-  auto newest = part.name + '@' + last_component(snapshots.back().name);
-  TRY(calls_.change({{"call", "rollback"}, {"name", part.name}, {"other", newest}},
-                    "Cannot free the space of " + part.name));
-  change_part(handle, [](zfs_part& now) { now.is_rolled_back = true; });
-  return false;
-}
-
-// Only the thread that empties the trash changes names, so this needs no lock for them.
-outcome<bool> zfs_store::remove(const std::string& handle, const handle_test& is_in_catalog) {
-  if (calls_.take_timeout()) TRY(load_parts());
-  auto found = find_part(handle);
-  if (!found) return true;
-  auto hide = [&]() -> outcome<std::string> {
-    auto own = found->name.substr(base().size() + 1);
-    if (own.starts_with("deleted/")) return found->name;
-    auto name = name_by_handle("deleted/" + own.substr(0, own.find('/')), handle);
-    TRY(set_name(handle, name));
-    change_part(handle, [&](zfs_part& now) { now.was_named = found->name; });
-    return found->name = name;
-  };
-  if (is_snapshot_name(found->name)) {
-    if (!TRY(remove_snapshot(handle, *found))) return false;
-  } else if (found->is_zoned) {
-    if (TRY(calls_.exists(found->name))) {
-      auto name = TRY(hide());
-      if (!TRY(destroy_tree(name, is_in_catalog))) return false;
-    }
-  } else {
-    for (auto snapshots = TRY(calls_.snapshots(found->name)); !snapshots.empty();) {
-      auto name = TRY(hide());
-      if (!TRY(keep_for_snapshots(handle, snapshots))) return false;
-      snapshots = TRY(calls_.snapshots(name));
-    }
-    auto gone = calls_.change({{"call", "destroy"}, {"name", found->name}}, "Cannot destroy " + found->name);
-    if (!gone && TRY(calls_.exists(found->name))) {
-      if (gone.error().code != fault::in_use) return tl::unexpected{gone.error()};
-      auto name = TRY(hide());
-      auto device = found->is_zvol ? open_zvol(name, {}) : std::nullopt;
-      struct stat facts {};
-      if (device && fstat(device->device.get(), &facts) == 0) device.reset();
-      return fail(fault::in_use, "The deleted volume " + name + " is held by " + holder_of(facts.st_rdev, name));
-    }
-  }
-  std::lock_guard lock{mutex_};
-  handles_.erase(parts_[handle].name);
-  parts_.erase(handle);
-  return true;
 }
 
 } // namespace troupe

@@ -14,10 +14,15 @@ inline constexpr const char *dataset_property = "troupe:volume", *snapshot_prope
 inline constexpr const char* pool_property = "troupe:pool"; // on what was created for the pool with that UUID
 inline constexpr const char* catalog_dataset = "/troupe";
 
-/// Parts are datasets, zvols and their snapshots. A part is found by a user property that holds its handle, or by a
-/// name that is its handle; a new dataset has such a name, so that creating it is one transaction.
-/// The pool's calls are in zfs_pool.cpp, those of parts in zfs_parts.cpp and zfs_delegation.cpp, those
-/// of a takeover in zfs_takeover.cpp, and what concerns the snapshots and properties of others in zfs_foreign.cpp.
+inline const char* label_property_of(std::string_view name) {
+  return is_snapshot_name(name) ? snapshot_property : dataset_property;
+}
+
+/// Parts are datasets, zvols and their snapshots. A part is found by its label, a user property that holds its handle.
+/// A new dataset has its handle as its name instead, so that creating it is one transaction.
+/// The pool's calls are in zfs_pool.cpp. Parts are found in zfs_lookup.cpp, created and used in zfs_parts.cpp and
+/// zfs_delegation.cpp, and destroyed in zfs_removal.cpp. A takeover is in zfs_takeover.cpp, and what concerns the
+/// snapshots and properties of others in zfs_foreign.cpp.
 class zfs_store final : public part_store {
 public:
   explicit zfs_store(pool_place place) : place_{place}, calls_{std::move(place)} {}
@@ -51,6 +56,8 @@ public:
   outcome<std::string> delegate(const part_request& wanted) override;
   outcome<bool> has_children(const std::string& handle) override;
   void tidy() override;
+  bool take_new_listing() override { return has_new_listing_.exchange(false); }
+  outcome<void> require_no_strays(const handle_test& is_in_catalog) override;
   outcome<void> pass_on_settings(const part_request& part) override;
   std::unique_ptr<volume_streams> make_streams(const std::shared_ptr<managed_pool>& pool) override;
 
@@ -73,7 +80,11 @@ public:
   zfs_calls& calls() { return calls_; }
   /// No name changes while this is held.
   std::shared_lock<std::shared_mutex> lock_names() { return std::shared_lock{naming_}; }
+  /// Answers from memory. Call `confirm` before the part's data is read, changed or destroyed.
   outcome<zfs_part> find_part(const std::string& handle) const;
+  /// Fails unless the dataset or snapshot that `find_part` names afterwards has this handle in the zpool. If an
+  /// administrator has moved it, this finds it again, so the caller must not hold `lock_names`.
+  outcome<void> confirm(const std::string& handle);
   std::string name_by_handle(const std::string& kind, const std::string& handle) const;
   void remember(const std::string& handle, zfs_part part);
 
@@ -91,20 +102,39 @@ private:
   outcome<std::map<std::string, std::string>> owners_below(const std::string& dataset, int depth);
   std::string base() const;
 
+  enum class whereabouts : uint8_t { as_known, gone, unknown };
   outcome<void> load_parts();
+  void add_listed(const std::string& handle, const zfs_part& part); // these two need `mutex_`
+  void add_listed_snapshot(const zfs_labelled_snapshot& snapshot);
+  outcome<whereabouts> compare_label(const std::string& handle);
+  /// As `confirm`. False: the part does not exist.
+  outcome<bool> locate(const std::string& handle);
+  outcome<bool> is_stray(const std::string& handle, const handle_test& is_in_catalog);
+  void forget(const std::string& handle);
+  /// The snapshots of a dataset follow it.
+  void note_new_name(const std::string& from, const std::string& to);
   void change_part(const std::string& handle, const std::function<void(zfs_part&)>& change);
-  bool is_taken(const std::string& name) const;
+  /// Empty: no part has that name.
+  std::string handle_named(const std::string& name) const;
+  bool is_taken(const std::string& name) const { return !handle_named(name).empty(); }
+  bool is_zoned(const std::string& dataset) const;
+
   std::string lxd_name(const part_name& name, bool is_disk) const;
   std::string foreign_name(const foreign_part& part) const;
   outcome<bool> set_name(const std::string& handle, const std::string& name);
   outcome<attached_part> attach_view(const std::string& snapshot);
+
+  outcome<bool> remove_located(const std::string& handle, const handle_test& is_in_catalog);
   outcome<bool> remove_snapshot(const std::string& handle, const zfs_part& part);
-  outcome<bool> keep_for_snapshots(const std::string& handle, const std::vector<zfs_snapshot_facts>& snapshots);
-  outcome<bool> outlast_foreign_snapshots(const std::string& handle);
+  outcome<bool> remove_dataset(const std::string& handle, const handle_test& is_in_catalog);
+  outcome<std::string> hide(const std::string& handle);
+  outcome<bool> keep_for_snapshots(const std::string& handle, const handle_test& is_in_catalog);
+  outcome<std::string> clone_to_promote(const zfs_part& hidden, const std::vector<zfs_snapshot_facts>& snapshots,
+                                        const handle_test& is_in_catalog);
+  outcome<bool> promote(const std::string& clone, const std::string& origin);
+  outcome<bool> outlast_foreign_snapshots(const std::string& handle, const handle_test& is_in_catalog);
   outcome<void> erase_contents(const std::string& handle);
   outcome<void> destroy_view(const std::string& view);
-  outcome<bool> promote(const std::string& clone, const std::string& origin);
-  bool is_zoned(const std::string& dataset) const;
 
   outcome<std::vector<std::string>> descendants_of(const zfs_part& part);
   outcome<void> snapshot_tree(const std::string& handle, const zfs_part& dataset);
@@ -116,18 +146,17 @@ private:
   zfs_calls calls_;
   std::atomic<bool> was_open_ = false;         // so if the zpool is gone, an administrator has exported it
   std::atomic<bool> was_cleared_ = false;      // since it was last suspended
+  std::atomic<bool> has_new_listing_ = false;  // see `take_new_listing`
   std::shared_mutex naming_;                   // held shared while a name is in use, and exclusively while one changes
   mutable std::mutex mutex_;                   // guards all below
   std::string base_;                           // zfs.pool_name
   std::map<std::string, zfs_part> parts_;      // by handle
   std::map<std::string, std::string> handles_; // by name
+  std::set<std::string> unchecked_;            // handles of labelled parts that have not been seen in the catalog
   std::set<std::string> unused_views_;
   std::vector<std::string> repairs_;
 };
 
-/// Whether ZFS accepts it as one component of a name.
-bool is_zfs_component(std::string_view name);
-bool is_handle(std::string_view name);
 /// Fails if the part has the option zfs.delegate, and it or this ZFS cannot support that.
 outcome<void> check_delegation(const part_request& part);
 

@@ -77,12 +77,15 @@ private:
                 : what_.kind == backup_kind::machine ? "virtual-machines"
                                                      : "custom";
     auto name = store_.name_by_handle(kind, dataset);
+    std::string base;
+    if (is_first && base_) {
+      auto entry = pool_->index.entry_of(base_);
+      base = is_disk ? entry.disk : entry.files;
+      TRY(store_.confirm(base));
+    }
     auto naming = store_.lock_names();
     std::string origin;
-    if (is_first && base_) {
-      auto base = pool_->index.entry_of(base_);
-      origin = TRY(store_.find_part(is_disk ? base.disk : base.files)).name;
-    }
+    if (!base.empty()) origin = TRY(store_.find_part(base)).name;
     if (origin.empty()) naming.unlock();
     if (is_first) store_.remember(dataset, {name, is_disk});
     store_.remember(snapshot, {name + '@' + snapshot, is_disk});
@@ -119,13 +122,17 @@ public:
   }
 
   outcome<std::string> id_of(const root_mount& volume) override {
+    const auto& handle = volume.disk_part.empty() ? volume.files_part : volume.disk_part;
+    TRY(store_.confirm(handle));
     auto naming = store_.lock_names();
-    auto name = TRY(store_.find_part(volume.disk_part.empty() ? volume.files_part : volume.disk_part)).name;
+    auto name = TRY(store_.find_part(handle)).name;
     return std::to_string(TRY(store_.calls().number(name, "guid")));
   }
 
   outcome<std::unique_ptr<outgoing_stream>> send(const stream_request& what, int into) override {
     constexpr int large_blocks = 2, compressed = 4;
+    TRY(store_.confirm(handle_in(what.volume, what.part)));
+    if (what.base) TRY(store_.confirm(handle_in(*what.base, what.part)));
     auto naming = store_.lock_names();
     auto name = TRY(store_.find_part(handle_in(what.volume, what.part))).name;
     auto base = what.base ? TRY(store_.find_part(handle_in(*what.base, what.part))).name : "";
