@@ -10,6 +10,7 @@
 #include "actors/storage/pools.hpp"
 #include "backends/instance/lxc/cgroup_tree.hpp"
 #include "backends/instance/lxc/leftovers.hpp"
+#include "backends/storage/managed/managed_driver.hpp"
 #include "backends/storage/mounts.hpp"
 #include "messages/try.hpp"
 #include "net/ovn/vswitch_rows.hpp"
@@ -58,6 +59,19 @@ std::vector<std::string> folders_in(const std::string& path) {
   std::error_code none;
   for (auto& each : std::filesystem::directory_iterator{path, none}) out.push_back(each.path().filename().string());
   return out;
+}
+
+// Without the database, the directory of a pool says how to find it. A remote pool has nothing open on this host.
+outcome<void> close_unrecorded_pool(const state_dir& dir, const std::string& name) {
+  pool_place place{name, dir.storage_pools + "/" + name, dir.disks};
+  if (is_mount_point(place.directory)) return unmount(place.directory);
+  auto managed = managed_pool_in(place.directory);
+  if (!managed || traits_of(managed->first).is_remote) return {};
+  auto driver = make_storage_driver(managed->first, place, {});
+  if (!driver) return fail(fault::unsupported, "The storage pool " + name + " has an unknown driver");
+  auto found = driver->recognise(managed->second);
+  if (!found && found.error().code == fault::not_found) return {};
+  return found.and_then([&](const config_map&) { return driver->close(); });
 }
 
 // All are asked before the first is waited for. Who goes on after that is ended by force.
@@ -109,8 +123,7 @@ outcome<void> clear_host_by_traces(const state_dir& dir, instance_driver& contai
   loop io{"io"};
   for (auto& name : folders_in(dir.networks)) // only bridges have one
     out.note(clear_network(io, dir, {"bridge", name, {}, dir.networks + "/" + name}));
-  for (auto& name : folders_in(dir.storage_pools))
-    if (auto pool = dir.storage_pools + "/" + name; is_mount_point(pool)) out.note(unmount(pool));
+  for (auto& name : folders_in(dir.storage_pools)) out.note(close_unrecorded_pool(dir, name));
   out.note(clear_cloud(io, dir));
   out.note(clear_network_services(io, dir));
   return out.found;

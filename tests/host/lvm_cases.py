@@ -5,6 +5,7 @@ import unittest
 
 from driver_cases import MIB
 from pool_cases import Pools
+from server_restore_cases import ServerRestoreCases
 from troupe_e2e import DaemonTest, eventually, run
 
 THICK = {"lvm.use_thinpool": "false"}
@@ -161,6 +162,11 @@ class SharedGroups(Pools, DaemonTest):
         self.assertTrue((self.daemon.dir / "disks/looped.img").exists())
         run("vgrename", "renamed", "looped")
         run("lvremove", "-f", "looped/home")
+
+
+class ServerRestore(ServerRestoreCases, DaemonTest):
+    driver = "lvm"
+    pool_config = "{size: 1GiB, volume.size: 128MiB}"
 
 
 if __name__ == "__main__":

@@ -24,7 +24,7 @@ inline constexpr config_key zfs_keys[] = {
     source_wipe_key,
     {"zfs.clone_copy", forms::text, "true", "Whether a copy is a clone; with false or rebase its data is copied",
      {.choices = "true false rebase"}},
-    {"zfs.export", forms::boolean, "true", "Whether a zpool that Troupe created is exported when the pool is closed"},
+    {"zfs.export", forms::boolean, "true", "Whether a zpool that Troupe created on a disk is exported when the pool is closed"},
     {"zfs.pool_name", zfs_dataset_name, "", "The zpool or dataset. If unset, the name of the pool", {.per_member = true}},
     pool_uuid_key,
 };

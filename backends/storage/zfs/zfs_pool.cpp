@@ -186,7 +186,8 @@ outcome<bool> zfs_store::import(const config_map& config) {
   std::vector<std::string> words{"zpool", "import", "-N"};
   if (get(config, "source") == loop_file_of(place_)) {
     if (access(loop_file_of(place_).c_str(), F_OK) != 0) return false;
-    words.insert(words.end(), {"-o", "cachefile=none", "-d", loop_file_of(place_)});
+    // No other host can be using the file, but it may come from the backup of one that had not exported it.
+    words.insert(words.end(), {"-f", "-o", "cachefile=none", "-d", loop_file_of(place_)});
   }
   auto guid = stored_guid(guid_file());
   words.push_back(guid.empty() || get(config, "source") == loop_file_of(place_) ? zpool : guid);
@@ -275,10 +276,12 @@ outcome<void> zfs_store::open(const config_map& config, const std::string& catal
   return mount() ? outcome<void>{} : load_key().and_then(mount);
 }
 
+// The zpool of a loop file is always exported: it would go on using the file after a restore has replaced that.
 outcome<void> zfs_store::close(const config_map& config) {
   was_open_ = false;
   auto name = base_of(config);
-  bool exports = is_true(value_or_default(zfs_keys, config, "zfs.export")) && name == zpool_of(name);
+  bool is_loop = get(config, "source") == loop_file_of(place_);
+  bool exports = (is_loop || is_true(value_or_default(zfs_keys, config, "zfs.export"))) && name == zpool_of(name);
   if (!exports || state_of_zpool(name).empty() || TRY(owners_below(name, 0))[name] != uuid_of(config)) return {};
   if (auto exported = calls_.run({"zpool", "export", name}); !exported)
     return fail(fault::in_use, exported.error().message);
