@@ -34,6 +34,22 @@ class ZfsCases:
     def test_zfs(self):
         self.run_cases(storage_cases="OnZfs OnZvols", pool_cases="ZfsPools", zfs_cases="SharedZpools", lxd_storage_cases="OnZfs VolumesOnZfs", storage_fault_cases="OnZfs")
 
+    def test_identity(self):
+        self.run_cases(zfs_identity_cases="Identity ServerRestore")
+
+    def test_random_history(self):
+        self.run_cases(zfs_identity_cases="RandomHistory")
+
+    def test_a_container_keeps_its_data_on_a_first_day(self):
+        """By the packaged service and client alone."""
+        self.addCleanup(self.host.run, "troupe delete -f web copy imported; troupe image delete busybox; troupe storage delete first")
+        self.host.run("""troupe init --auto; troupe storage create first zfs; troupe image build busybox; troupe launch busybox web -s first
+            troupe exec web -- sh -c 'echo before >/root/file'; troupe snapshot create web one
+            troupe exec web -- sh -c 'echo after >/root/file'; troupe copy web copy
+            troupe restore web one; troupe export web /root/web.tar.gz; troupe import /root/web.tar.gz imported -s first""")
+        read = "for name in web copy imported; do troupe file pull $name/root/file -; done; troupe restore -q copy one; troupe file pull copy/root/file -"
+        self.assertEqual(self.host.run(read).split(), ["before", "after", "before", "before"])
+
 
 class StableHost(ZfsCases, WithStorage):
     """Debian 12's own ZFS is 2.1, which has no idmapped mounts."""
@@ -68,7 +84,7 @@ class LvmHost(WithStorage):
     variant = "lvm"
 
     def test_shared_groups(self):
-        self.run_cases(lvm_cases="SharedGroups")
+        self.run_cases(lvm_cases="SharedGroups ServerRestore")
 
 
 class BackportsHost(ZfsCases, WithStorage):
