@@ -86,12 +86,12 @@ public:
     return {};
   }
 
-  /// Ends with the streams from there.
+  /// Returns when the other side has ended, the user has left, or our output has no reader.
   outcome<streams_end> run() {
     std::optional<raw_terminal> raw;
     if (wish_.interactive && isatty(STDIN_FILENO)) raw.emplace(STDIN_FILENO);
     if (!wish_.stdin_too) end_input();
-    while (outputs_ > 0 && !left_ && !deaf_) TRY(turn());
+    while (is_running() && !left_ && !deaf_) TRY(turn());
     for (auto& [name, stream] : open_) {
       stream->close();
       stream->work();
@@ -100,6 +100,10 @@ public:
   }
 
 private:
+  /// A command that has closed its outputs may still run. The server closes "control" at the command's end, and kills
+  /// the command if the client closes it first. A console ends with its output.
+  bool is_running() const { return outputs_ > 0 || (!wish_.with_leave_key && open_.contains("control")); }
+
   outcome<void> turn() {
     std::vector<pollfd> watched{{signals_.fd(), POLLIN, 0}, {reads_input() ? STDIN_FILENO : -1, POLLIN, 0}};
     bool busy = false;

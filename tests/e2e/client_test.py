@@ -192,6 +192,14 @@ class Inside:
         self.assertEqual(missing, [127, 127])
         self.assertEqual(self.here("exec", "-n", self.c, "--", "cat", stdin="x").stdout, "")
 
+    def test_a_command_outlives_its_outputs(self):
+        script = "exec >/root/dump 2>&1 {}; sleep 0.5; cat; echo end; exit 7"
+        for client, prefix, options, closed, dumped in ((self.here, "", (), "", "inend\n"), (self.there, "office:", (), "", "inend\n"),
+                                                        (self.here, "", ("-t",), "</dev/null", "end\n")):
+            with self.subTest(prefix=prefix, options=options):
+                ended = client("exec", prefix + self.c, *options, "--", "sh", "-c", script.format(closed), stdin="in", check=False)
+                self.assertEqual((ended.returncode, self.here("exec", self.c, "cat", "/root/dump").stdout), (7, dumped))
+
     def test_signals_go_to_the_command(self):
         runs = subprocess.Popen([TROUPE, "exec", self.c, "--", "sh", "-c", "trap 'echo got; exit 5' TERM; echo ready; while :; do sleep 0.1; done"],
                                 env=self.daemon.env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)

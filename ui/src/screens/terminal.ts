@@ -160,10 +160,15 @@ export class TextScreen {
     this.data.onmessage = ({ data }) => {
       this.reattaches = 0;
       if (typeof data !== "string") this.terminal.write(new Uint8Array(data));
-      else if (data === "" && this.kind === "shell") this.end(""); // how the server says that the output has ended
+      else if (data === "" && this.kind === "shell") this.awaitCommand(operation);
     };
     this.data.onclose = ({ code }) =>
       this.goOn(operation, code).catch((problem) => this.end(asApiError(problem).message));
+  }
+
+  /** An empty text ends the output. The command may still run, and hanging up before the server does would kill it. */
+  private awaitCommand(operation: string): void {
+    if (this.data) this.data.onclose = ({ code }) => (code === takenOver ? this.goOn(operation, code) : this.end(""));
   }
 
   /** A command outlives the daemon, and the page attaches to it again. */
