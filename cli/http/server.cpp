@@ -25,6 +25,13 @@ outcome<json> open_envelope(const http_call& call, const http_reply& reply) {
   return envelope;
 }
 
+/// A name such as "web/" or "office:" leaves a part of the path empty. A server may take that for the collection.
+outcome<void> check_path_names(std::string_view target) {
+  auto path = target.substr(0, target.find('?'));
+  if (path == "/" || (!path.ends_with('/') && path.find("//") == path.npos)) return {};
+  return fail(fault::invalid, "A name is missing in " + std::string{path});
+}
+
 } // namespace
 
 fault fault_of_status(int status) noexcept {
@@ -64,12 +71,14 @@ error server::explain(error refused) const {
 }
 
 outcome<json> server::request(const http_call& call) const {
+  TRY(check_path_names(call.target));
   auto reply = TRY(http_.send(call));
   auto envelope = open_envelope(call, reply);
   return envelope ? std::move(envelope) : tl::unexpected{explain(envelope.error())};
 }
 
 outcome<void> server::download(const http_call& call) const {
+  TRY(check_path_names(call.target));
   auto reply = TRY(http_.send(call));
   if (reply.status == 200) return {};
   auto refused = open_envelope(call, reply);

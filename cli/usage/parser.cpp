@@ -1,5 +1,6 @@
 #include "cli/usage/parser.hpp"
 
+#include "cli/usage/empty_names.hpp"
 #include "messages/suggestion.hpp"
 #include "runtime/base/text.hpp"
 
@@ -41,6 +42,7 @@ public:
     while (at_ < words_.size() && out_.problem.empty() && !out_.wants_help && !out_.wants_version) next();
     if (out_.at.row) out_.next = next_positional();
     if (out_.problem.empty() && !out_.wants_help && out_.at.row) want_all();
+    if (!out_.wants_help && out_.at.row) refuse_empty_names();
     return std::move(out_);
   }
 
@@ -123,6 +125,7 @@ private:
     if (name == "--file" && !out_.call.values[name].empty() && out_.call.values[name] != value)
       refuse("--file can be given only once");
     if (name == "--plan" && value.empty()) refuse("--plan is empty"); // an unset variable must not lift the guard
+    if (takes_value(option) && value.empty()) empty_.emplace_back(&option, 0);
     if (option.what == kind::texts)
       out_.call.lists[name].push_back(value);
     else
@@ -173,6 +176,7 @@ private:
     auto* next = next_positional();
     if (!next) return refuse("\"" + word + "\" is an unexpected argument");
     ++positionals_;
+    if (word.empty()) empty_.emplace_back(next, out_.call.words.size());
     if (next->what == kind::command_line) {
       --at_;
       return take_rest();
@@ -197,6 +201,15 @@ private:
     }
   }
 
+  void refuse_empty_names() {
+    for (auto [typed, position] : empty_) {
+      auto name = long_name(*typed);
+      bool is_overridden = is_option(*typed) && out_.call.flag(name);
+      if (!is_overridden && !may_be_empty(*out_.at.row, out_.call, *typed, position))
+        refuse(name + " is empty: " + typed->help);
+    }
+  }
+
   void refuse(std::string why) {
     if (out_.problem.empty()) out_.problem = std::move(why);
   }
@@ -204,6 +217,7 @@ private:
   const std::vector<std::string>& words_;
   size_t at_ = 0, positionals_ = 0;
   bool only_words_ = false, rest_begun_ = false;
+  std::vector<std::pair<const argument*, size_t>> empty_; // typed as an empty word, with its place among the words
   parsed_line out_;
 };
 
