@@ -8,13 +8,12 @@
 #include "cli/list/output.hpp"
 #include "cli/remote/chosen_server.hpp"
 #include "cli/remote/join_token.hpp"
-#include "cli/yaml/typed_yaml.hpp"
+#include "cli/resources/resource_yaml.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <iostream>
 #include <nlohmann/json.hpp>
-#include <yaml-cpp/yaml.h>
 
 namespace troupe {
 
@@ -59,24 +58,16 @@ outcome<std::vector<json>> tokens_of(const server& daemon) {
   return out;
 }
 
-/// What `edit` may change. Other keys, such as the fingerprint that `show` prints, are ignored.
+/// What `edit` may change.
 constexpr yaml_field certificate_fields[] = {{"name", yaml_shape::text},
                                              {"type", yaml_shape::text},
                                              {"certificate", yaml_shape::text},
                                              {"restricted", yaml_shape::flag},
                                              {"projects", yaml_shape::list}};
 
-outcome<json> read_certificate_yaml(const std::string& text) {
-  constexpr typed_yaml yaml{"Invalid certificate YAML: line "};
-  auto root = TRY(yaml.document(text));
+outcome<json> read_certificate_yaml(const json& present, const std::string& text) {
   json out{{"name", ""}, {"type", ""}, {"certificate", ""}, {"restricted", false}, {"projects", json::array()}};
-  auto done = yaml.members(root, "the text", [&](const std::string& key, const YAML::Node& value) -> outcome<void> {
-    for (auto& field : certificate_fields)
-      if (key == field.name)
-        return yaml.value(value, field.form, key).map([&](json read) { out[key] = std::move(read); });
-    return {};
-  });
-  if (!done) return tl::unexpected{done.error()};
+  out.update(TRY(read_edited_yaml("certificate", certificate_fields, present, text)));
   return out;
 }
 
@@ -129,7 +120,7 @@ outcome<void> run_trust_edit(const invocation& call) {
   auto one = TRY(daemon.get(certificate_path(call)));
   one.erase("fingerprint");
   auto text = TRY(edit_text(to_yaml(one)));
-  auto wanted = TRY(read_certificate_yaml(text));
+  auto wanted = TRY(read_certificate_yaml(one, text));
   TRY(daemon.change("PUT", certificate_path(call), wanted));
   return {};
 }

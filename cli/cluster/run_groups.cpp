@@ -43,8 +43,7 @@ outcome<void> remove_names(const name_list& of, const resource& member, const in
 } // namespace
 
 outcome<void> create_member_group(const resource& group, const invocation& call) {
-  return create_resource(group.on, member_group_kind.collection,
-                         {{"name", group.name}, {"description", call.text("--description")}});
+  return create_typed(group, call, {{"name", group.name}});
 }
 
 outcome<void> add_to_groups(const resource& member, const invocation& call) {

@@ -1,7 +1,6 @@
 #include "cli/init/preseed.hpp"
 
 #include "cli/yaml/typed_yaml.hpp"
-#include "messages/config_map.hpp"
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
@@ -100,14 +99,7 @@ outcome<json> to_list(const YAML::Node& node, const section& of) {
 /// Empty unless it is enabled: LXD prints the section for servers without a cluster, too.
 outcome<json> to_cluster(const YAML::Node& node) {
   json out = json::object();
-  bool enabled = false;
   auto done = reader.members(node, "cluster", [&](const std::string& key, const YAML::Node& value) -> outcome<void> {
-    if (key == "enabled") enabled = is_true(value.Scalar());
-    return {};
-  });
-  if (!done) return tl::unexpected{done.error()};
-  if (!enabled) return out;
-  done = reader.members(node, "cluster", [&](const std::string& key, const YAML::Node& value) -> outcome<void> {
     auto read =
         key == member_config.name ? to_list(value, member_config) : to_field(key, value, cluster_fields, "cluster");
     if (!read) return tl::unexpected{read.error()};
@@ -115,7 +107,7 @@ outcome<json> to_cluster(const YAML::Node& node) {
     return {};
   });
   if (!done) return tl::unexpected{done.error()};
-  return out;
+  return out.value("enabled", false) ? out : json::object();
 }
 
 outcome<void> check_networks(const json& setup) {

@@ -2,6 +2,7 @@
 #include "cli/instances/runs.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
+#include "cli/resources/definition.hpp"
 #include "cli/tasks/dry_run.hpp"
 #include "cli/tasks/task.hpp"
 #include "messages/config_map.hpp"
@@ -18,6 +19,7 @@ using nlohmann::json;
 namespace {
 
 constexpr const char* never = "0001-01-01T00:00:00Z";
+constexpr yaml_field new_snapshot_fields[] = {{"description", yaml_shape::text}, {"expires_at", yaml_shape::text}};
 
 /// "web/before" or "web" and "before": the instance, and a snapshot of it.
 struct snapshot_place {
@@ -34,6 +36,7 @@ outcome<snapshot_place> find_snapshot(const invocation& call, const std::string&
   auto found = TRY(find_remote(call, typed));
   auto slash = found.name.find('/');
   snapshot_place out{found.on, found.name.substr(0, slash), snapshot};
+  if (out.instance.empty()) return call.misuse("\"" + typed + "\" has no instance name");
   if (slash == std::string::npos) return out;
   if (!snapshot.empty()) return call.misuse("The snapshot is named twice: \"" + typed + "\" and \"" + snapshot + "\"");
   out.snapshot = found.name.substr(slash + 1);
@@ -92,10 +95,11 @@ constexpr column snapshot_columns[] = {
 outcome<void> run_snapshot_create(const invocation& call) {
   auto at = TRY(find_snapshot(call, call.text("INSTANCE"), call.text("NAME")));
   auto mode = TRY(disk_volumes_mode(call, at.on));
-  interrupt stop;
   json body{{"name", at.snapshot}, {"stateful", call.flag("--stateful")}};
   if (call.flag("--no-expiry")) body["expires_at"] = never;
   if (!mode.empty()) body["disk_volumes_mode"] = mode;
+  body = TRY(with_definition("snapshot", new_snapshot_fields, call, body));
+  interrupt stop;
   auto create = [&] {
     return do_task(at.on, stop, "Creating a snapshot of " + at.instance, "POST", at.on.url(at.path()), body)
         .map([](auto&&) {});

@@ -1,57 +1,13 @@
 #include "cli/instances/wishes.hpp"
 
-#include "cli/base/interrupt.hpp"
-#include "cli/remote/yaml_reader.hpp"
-#include "cli/yaml/syntax.hpp"
+#include "cli/resources/definition.hpp"
 #include "messages/try.hpp"
-
-#include <array>
-#include <iostream>
-#include <poll.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 namespace troupe {
 
 using nlohmann::json;
 
 namespace {
-
-/// A terminal, a closed or an inherited socket may never end: only files and pipes are read.
-bool has_input() {
-  struct stat info {};
-  return fstat(STDIN_FILENO, &info) == 0 && (S_ISREG(info.st_mode) || S_ISFIFO(info.st_mode));
-}
-
-/// Reads the standard input to its end, or until a signal comes. CI jobs and ssh leave a pipe open that nobody writes
-/// to, so the user is told after a second what the command waits for.
-outcome<std::string> read_standard_input(const interrupt* stop) {
-  int notice_ms = 1000;
-  std::string out;
-  std::array<char, 16384> buffer{};
-  for (;;) {
-    auto ready = TRY(wait_for(STDIN_FILENO, POLLIN, notice_ms, stop));
-    if (!ready) {
-      std::cerr << "Waiting for the instance's YAML on the standard input. If there is none, add </dev/null\n";
-      notice_ms = -1;
-      continue;
-    }
-    auto got = ::read(STDIN_FILENO, buffer.data(), buffer.size());
-    if (got == 0) return out;
-    if (got < 0 && errno != EINTR && errno != EAGAIN) return fail_errno(errno, "Cannot read the standard input");
-    if (got > 0) out.append(buffer.data(), static_cast<size_t>(got));
-  }
-}
-
-/// The API wants text in these maps, whatever YAML takes a value for.
-json as_texts(const json& value) {
-  if (value.is_boolean()) return value == true ? "true" : "false";
-  if (value.is_null()) return "";
-  if (!value.is_object()) return value;
-  auto out = json::object();
-  for (auto& [key, member] : value.items()) out[key] = as_texts(member);
-  return out;
-}
 
 /// "eth0,ipv4.address=10.0.0.5": the device, a key, its value.
 outcome<void> add_device_key(const invocation& call, const std::string& typed, json& devices) {
@@ -110,29 +66,8 @@ outcome<json> read_pairs(const invocation& call, const std::string& option) {
   return out;
 }
 
-outcome<json> read_stdin_config(const interrupt* stop) {
-  if (!has_input()) return json::object();
-  auto text = TRY(read_standard_input(stop));
-  auto read = yaml_to_json(text, "The configuration on the standard input");
-  if (!read) return read;
-  if (read->is_null()) return json::object();
-  if (!read->is_object())
-    return fail(
-        fault::invalid,
-        "The standard input is not an instance configuration (if it is not meant for this command, add </dev/null)" +
-            whitespace_hint(text));
-  for (std::string key : {"config", "devices"}) {
-    auto at = read->find(key);
-    if (at == read->end()) continue;
-    if (!at->is_null() && !at->is_object())
-      return fail(fault::invalid, "\"" + key + "\" on the standard input must be a map" + whitespace_hint(text));
-    *at = at->is_null() ? json::object() : as_texts(*at);
-  }
-  return read;
-}
-
 outcome<json> read_wishes(const invocation& call, const remote& on) {
-  auto out = read_stdin_config(on.at.http().stop());
+  auto out = read_instance_definition(on.at.http().stop());
   if (!out) return out;
   auto config = TRY(read_pairs(call, "--config"));
   for (auto* key : {"config", "devices"})

@@ -15,7 +15,4 @@ outcome<nlohmann::json> typed_devices(const invocation& call);
 /// "limits.cpu=2", … as an object.
 outcome<nlohmann::json> read_pairs(const invocation& call, const std::string& option);
 
-/// What came by `< config.yaml`, with all values as text; an empty object if nothing did. `stop` ends the wait.
-outcome<nlohmann::json> read_stdin_config(const interrupt* stop);
-
 } // namespace troupe

@@ -7,7 +7,7 @@ outcome<void> create_peer(const resource& peer, const invocation& call) {
   auto& target = call.text("TARGET");
   auto slash = target.find('/');
   bool has_project = slash != target.npos;
-  return create_typed(peer.on, peer.path.substr(0, peer.path.rfind('/')), call,
+  return create_typed(peer, call,
                       {{"name", peer.name},
                        {"target_project", has_project ? target.substr(0, slash) : ""},
                        {"target_network", has_project ? target.substr(slash + 1) : target}});

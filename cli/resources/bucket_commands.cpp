@@ -1,6 +1,8 @@
 #include "cli/resources/bucket_commands.hpp"
 
 #include "cli/resources/arguments.hpp"
+#include "cli/resources/definition.hpp"
+#include "cli/resources/kinds.hpp"
 #include "cli/resources/standard_commands.hpp"
 #include "cli/resources/verbs.hpp"
 #include "messages/try.hpp"
@@ -22,14 +24,13 @@ constexpr argument new_key_arguments[] = {
     of_bucket_pool,
     {"BUCKET", argument::kind::required_positional, "name of the storage bucket"},
     {"NAME", argument::kind::required_positional, "name of the storage bucket key"},
-    {"--role", argument::kind::text, "admin or read-only", "read-only", "admin read-only"},
+    {"--role", argument::kind::text, "admin or read-only (default: read-only)", "", "admin read-only"},
     {"--access-key", argument::kind::text, "access key (default: a random one)"},
     {"--secret-key", argument::kind::text, "secret key (default: a random one)"},
     arg::description};
 
 // A dry run answers with its plan, and a client that may not edit the bucket gets no secret.
-outcome<void> create_and_print_key(const resource& one, const invocation& call, nlohmann::json body) {
-  body.update({{"name", one.name}, {"description", call.text("--description")}});
+outcome<void> create_and_print_key(const resource& one, const nlohmann::json& body) {
   auto key = TRY(one.on.at.change("POST", one.on.url(one.path.substr(0, one.path.rfind('/'))), body));
   if (key.is_object() && key.contains("access-key"))
     std::cout << "Access key: " << key.value("access-key", "") << "\nSecret key: " << key.value("secret-key", "")
@@ -38,14 +39,15 @@ outcome<void> create_and_print_key(const resource& one, const invocation& call, 
 }
 
 outcome<void> create_bucket(const resource& one, const invocation& call) {
-  return create_and_print_key(one, call, {{"config", TRY(read_pairs(call.words))}});
+  return create_and_print_key(one, TRY(creation_request(one, call, {{"name", one.name}})));
 }
 
 outcome<void> create_bucket_key(const resource& one, const invocation& call) {
-  return create_and_print_key(one, call,
-                              {{"role", call.text("--role")},
-                               {"access-key", call.text("--access-key")},
-                               {"secret-key", call.text("--secret-key")}});
+  nlohmann::json typed{{"name", one.name}};
+  for (std::string field : {"description", "role", "access-key", "secret-key"}) typed[field] = call.text("--" + field);
+  auto body = TRY(with_definition(one.noun, one.writable, call, typed));
+  if (text_of(body, "role").empty()) body["role"] = "read-only";
+  return create_and_print_key(one, body);
 }
 
 } // namespace

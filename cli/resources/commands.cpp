@@ -119,9 +119,12 @@ constexpr argument volume_get_arguments[] = {arg::pool, arg::volume, arg::key, a
 constexpr argument volume_set_arguments[] = {arg::pool, arg::volume, arg::settings, arg::property, arg::member};
 constexpr argument volume_rename_arguments[] = {arg::pool, arg::volume, arg::new_name, arg::member};
 constexpr argument volume_create_arguments[] = {
-    arg::pool,        arg::volume,
-    arg::settings,    {"--type", kind::text, "filesystem, or block for a VM disk", "filesystem", "filesystem block"},
-    arg::description, arg::member};
+    arg::pool,
+    arg::volume,
+    arg::settings,
+    {"--type", kind::text, "filesystem, or block for a VM disk (default: filesystem)", "", "filesystem block"},
+    arg::description,
+    arg::member};
 constexpr argument volume_attach_arguments[] = {arg::pool, arg::volume, arg::instance, arg::any_device, arg::path};
 constexpr argument volume_attach_profile_arguments[] = {arg::pool, arg::volume, arg::profile, arg::any_device,
                                                         arg::path};

@@ -1,5 +1,6 @@
 #include "cli/resources/kinds.hpp"
 
+#include "cli/resources/definition.hpp"
 #include "cli/resources/verbs.hpp"
 #include "messages/try.hpp"
 
@@ -120,16 +121,15 @@ outcome<resource> find_named(const client_kind& of, const invocation& call) {
   return find_typed(of, call, typed_resource(call, of.argument));
 }
 
-outcome<void> create_typed(const remote& on, const std::string& collection, const invocation& call, json body) {
+outcome<json> creation_request(const resource& one, const invocation& call, json body) {
   auto config = TRY(read_pairs(call.words));
   body.update({{"description", call.text("--description")}, {"config", config}});
-  return create_resource(on, collection, body);
+  return with_definition(one.noun, one.writable, call, std::move(body));
 }
 
-outcome<void> create_named(const client_kind& of, const invocation& call, json body) {
-  auto one = TRY(find_named(of, call));
-  body["name"] = one.name;
-  return create_typed(one.on, of.collection, call, std::move(body));
+outcome<void> create_typed(const resource& one, const invocation& call, json body) {
+  auto request = TRY(creation_request(one, call, std::move(body)));
+  return create_resource(one.on, one.path.substr(0, one.path.rfind('/')), request);
 }
 
 outcome<json> read_collection(const invocation& call, const std::string& path, const std::string& query) {

@@ -65,10 +65,10 @@ outcome<void> list_resources(const invocation& call) {
   return print_list(call, Kind.columns, TRY(read_collection(call, Kind.collection)));
 }
 
-/// Creates a resource from `body`, the typed KEY=VALUE pairs and --description.
-outcome<void> create_typed(const remote& on, const std::string& collection, const invocation& call,
-                           nlohmann::json body);
-/// The same for the resource that the command line names.
-outcome<void> create_named(const client_kind& of, const invocation& call, nlohmann::json body);
+/// The request that creates a resource: `body`, the typed KEY=VALUE pairs and --description, laid over the definition
+/// on the standard input.
+outcome<nlohmann::json> creation_request(const resource& one, const invocation& call, nlohmann::json body);
+/// Sends that request to the resource's collection.
+outcome<void> create_typed(const resource& one, const invocation& call, nlohmann::json body);
 
 } // namespace troupe

@@ -3,6 +3,7 @@
 #include "cli/base/editor.hpp"
 #include "cli/list/output.hpp"
 #include "cli/list/text.hpp"
+#include "cli/resources/resource_yaml.hpp"
 #include "cli/tasks/dry_run.hpp"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
@@ -13,7 +14,6 @@
 #include <iterator>
 #include <nlohmann/json.hpp>
 #include <unistd.h>
-#include <yaml-cpp/yaml.h>
 
 namespace troupe {
 
@@ -22,7 +22,6 @@ using nlohmann::json;
 namespace {
 
 constexpr int changes_max = 10; // by others, while we try ours
-constexpr typed_yaml reader{"Line "};
 
 /// A resource as the server has it, and which version of it that is.
 struct version {
@@ -66,25 +65,6 @@ outcome<void> put(const resource& one, const json& wanted, const std::string& et
   if (envelope.value("type", "") != "async") return {};
   auto done = one.on.at.finish(envelope);
   return done ? outcome<void>{} : tl::unexpected{done.error()};
-}
-
-/// What cannot be changed may stand in the text, as `show` prints it; what nobody knows may not.
-outcome<json> read_text(const resource& one, const json& present, const std::string& text) {
-  auto root = TRY(reader.document(text));
-  if (root.IsNull()) return fail(fault::invalid, "The text is empty: nothing was changed");
-  json out = json::object();
-  auto done = reader.members(root, "the text", [&](const std::string& key, const YAML::Node& value) -> outcome<void> {
-    auto field = std::find_if(one.writable.begin(), one.writable.end(), [&](auto& f) { return key == f.name; });
-    if (field == one.writable.end()) {
-      if (present.contains(key)) return {};
-      return reader.wrong(value, "There is no \"" + key + "\" in a " + one.noun);
-    }
-    auto read = TRY(reader.value(value, field->form, key));
-    out[key] = std::move(read);
-    return {};
-  });
-  if (!done) return tl::unexpected{done.error()};
-  return out;
 }
 
 /// After a mistake in an editor: whether the user wants to go on with his text.
@@ -136,7 +116,7 @@ outcome<void> edit_resource(const resource& one) {
   auto shown = "# The " + one.title() + ", as YAML. Lines that start with # are ignored.\n" + to_yaml(before);
   for (;;) {
     auto text = TRY(edit_text(shown));
-    auto wanted = read_text(one, present->value, text);
+    auto wanted = read_edited_yaml(one.noun, one.writable, present->value, text);
     if (wanted && *wanted == before) return {};
     auto done = wanted ? put(one, *wanted, present->etag) : tl::unexpected{wanted.error()};
     if (done || !edits_again(done.error())) return done;

@@ -15,6 +15,9 @@ using nlohmann::json;
 
 namespace {
 
+constexpr yaml_field new_network_fields[] = {
+    {"config", yaml_shape::map}, {"description", yaml_shape::text}, {"type", yaml_shape::text}};
+
 constexpr column lease_columns[] = {
     {'h', "HOSTNAME", [](const json& one) { return text_of(one, "hostname"); }},
     {'m', "MAC ADDRESS", [](const json& one) { return text_of(one, "hwaddr"); }},
@@ -77,8 +80,11 @@ outcome<void> run_network_list(const invocation& call) {
 }
 
 outcome<void> run_network_create(const invocation& call) {
-  return create_named(network_kind, call, {{"type", call.text("--type")}});
+  auto network = TRY(find_named(network_kind, call));
+  network.writable = new_network_fields;
+  return create_typed(network, call, {{"name", network.name}, {"type", call.text("--type")}});
 }
+
 outcome<void> run_network_attach(const invocation& call) { return attach_network(call, false); }
 outcome<void> run_network_detach(const invocation& call) { return detach_network(call, false); }
 outcome<void> run_network_attach_profile(const invocation& call) { return attach_network(call, true); }

@@ -34,7 +34,8 @@ std::pair<std::string, std::string> user_of(std::string url) {
 } // namespace
 
 outcome<void> run_storage_create(const invocation& call) {
-  return create_named(pool_kind, call, {{"driver", call.text("DRIVER")}});
+  auto pool = TRY(find_named(pool_kind, call));
+  return create_typed(pool, call, {{"name", pool.name}, {"driver", call.text("DRIVER")}});
 }
 
 outcome<void> run_storage_info(const invocation& call) {

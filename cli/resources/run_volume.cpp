@@ -5,6 +5,7 @@
 #include "cli/list/output.hpp"
 #include "cli/list/terminal.hpp"
 #include "cli/resources/attach.hpp"
+#include "cli/resources/definition.hpp"
 #include "cli/resources/kinds.hpp"
 #include "cli/resources/runs.hpp"
 #include "cli/resources/verbs.hpp"
@@ -24,6 +25,8 @@ using nlohmann::json;
 namespace {
 
 constexpr yaml_field volume_fields[] = {{"config", yaml_shape::map}, {"description", yaml_shape::text}};
+constexpr yaml_field new_volume_fields[] = {
+    {"config", yaml_shape::map}, {"content_type", yaml_shape::text}, {"description", yaml_shape::text}};
 constexpr yaml_field snapshot_fields[] = {{"description", yaml_shape::text}, {"expires_at", yaml_shape::text}};
 constexpr std::string_view volume_types[] = {"custom", "container", "virtual-machine", "image"};
 
@@ -50,7 +53,7 @@ struct volume_name {
   std::string type = "custom", name, snapshot;
 };
 
-volume_name split_volume(std::string typed) {
+outcome<volume_name> split_volume(std::string typed) {
   volume_name out;
   auto slash = typed.find('/');
   if (slash != typed.npos &&
@@ -60,15 +63,17 @@ volume_name split_volume(std::string typed) {
     slash = typed.find('/');
   }
   out.name = typed.substr(0, slash);
-  if (slash != typed.npos) out.snapshot = typed.substr(slash + 1);
+  if (out.name.empty()) return fail(fault::invalid, "The name of the storage volume is missing");
+  if (slash == typed.npos) return out;
+  out.snapshot = typed.substr(slash + 1);
+  if (out.snapshot.empty()) return fail(fault::invalid, "The name after \"" + typed + "\" is missing");
   return out;
 }
 
 outcome<resource> find_volume(const invocation& call, const std::string& pool, const std::string& typed) {
   auto found = find_typed(pool_kind, call, pool);
   if (!found) return found;
-  auto volume = split_volume(typed);
-  if (volume.name.empty()) return fail(fault::invalid, "The name of the storage volume is missing");
+  auto volume = TRY(split_volume(typed));
   found->path += "/volumes/" + volume.type + "/" + percent_encoded(volume.name);
   found->noun = "storage volume";
   found->name = typed;
@@ -154,7 +159,7 @@ struct volume_and_owner {
 };
 
 outcome<volume_and_owner> find_with_owner(const invocation& call, bool profile) {
-  auto typed = split_volume(typed_resource(call, "VOLUME")); // a path takes the place of the snapshot
+  auto typed = TRY(split_volume(typed_resource(call, "VOLUME"))); // a path takes the place of the snapshot
   if (typed.type != "custom") return fail(fault::invalid, "Only custom volumes can be attached");
   auto volume = TRY(find_volume(call, call.text("POOL"), typed.name));
   auto owner =
@@ -222,13 +227,11 @@ outcome<void> run_volume_info(const invocation& call) {
 
 outcome<void> run_volume_create(const invocation& call) {
   auto one = TRY(find_named_volume(call));
-  auto config = TRY(read_pairs(call.words));
-  auto collection = one.path.substr(0, one.path.rfind('/'));
-  return create_resource(one.on, collection,
-                         {{"name", split_volume(one.name).name},
-                          {"config", config},
-                          {"description", call.text("--description")},
-                          {"content_type", call.text("--type")}});
+  one.writable = new_volume_fields;
+  auto name = TRY(split_volume(one.name)).name;
+  auto body = TRY(creation_request(one, call, {{"name", name}, {"content_type", call.text("--type")}}));
+  if (text_of(body, "content_type").empty()) body["content_type"] = "filesystem";
+  return create_resource(one.on, one.path.substr(0, one.path.rfind('/')), body);
 }
 
 outcome<void> run_volume_attach(const invocation& call) { return attach_volume(call, false); }
@@ -238,7 +241,7 @@ outcome<void> run_volume_detach_profile(const invocation& call) { return detach_
 
 outcome<void> run_volume_rename(const invocation& call) {
   auto one = TRY(find_named_volume(call));
-  auto before = split_volume(one.name), after = split_volume(call.text("NEW-NAME"));
+  auto before = TRY(split_volume(one.name)), after = TRY(split_volume(call.text("NEW-NAME")));
   // "data/snap0" becomes "data/snap1", or just "snap1".
   auto name = before.snapshot.empty() || after.snapshot.empty() ? after.name : after.snapshot;
   return request_change(one, "POST", {{"name", name}});
@@ -279,7 +282,7 @@ outcome<void> run_volume_snapshot(const invocation& call) {
   json body{{"name", call.text("SNAPSHOT")}};
   if (call.flag("--no-expiry")) body["expires_at"] = "0001-01-01T00:00:00Z";
   one.path += "/snapshots";
-  return request_change(one, "POST", body);
+  return request_change(one, "POST", TRY(with_definition(one.noun, snapshot_fields, call, body)));
 }
 
 outcome<void> run_volume_restore(const invocation& call) {

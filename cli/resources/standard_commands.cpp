@@ -33,7 +33,7 @@ outcome<void> list_standard(const invocation& call) {
 }
 
 outcome<void> create_standard(const resource& one, const invocation& call) {
-  return create_typed(one.on, one.path.substr(0, one.path.rfind('/')), call, {{call.kind->name_field, one.name}});
+  return create_typed(one, call, {{call.kind->name_field, one.name}});
 }
 
 enum class naming { none, one, several }; // how many resources of the kind itself a command names

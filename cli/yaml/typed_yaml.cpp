@@ -28,6 +28,10 @@ bool is_number_field(std::string_view path) {
          (path.starts_with("variables.") && path.ends_with(".attr"));
 }
 
+bool is_flag_field(std::string_view path) {
+  return path == "ports.snat" || (path.starts_with("templates.") && path.ends_with(".create_only"));
+}
+
 } // namespace
 
 tl::unexpected<error> typed_yaml::wrong(const YAML::Node& node, const std::string& sentence) const {
@@ -81,8 +85,7 @@ outcome<json> typed_yaml::value(const YAML::Node& node, yaml_shape form, const s
   if (form == yaml_shape::any && node.IsNull()) return json{};
   if (form == yaml_shape::any && node.IsScalar() && is_number_field(what))
     if (auto number = parse_number<uint64_t>(node.Scalar())) return json(*number);
-  if (form == yaml_shape::any && what.starts_with("templates.") && what.ends_with(".create_only"))
-    form = yaml_shape::flag;
+  if (form == yaml_shape::any && is_flag_field(what)) form = yaml_shape::flag;
   if (form == yaml_shape::any)
     form = node.IsMap() ? yaml_shape::map : node.IsSequence() ? yaml_shape::list : yaml_shape::text;
   if (form == yaml_shape::map || form == yaml_shape::map_of_maps) {

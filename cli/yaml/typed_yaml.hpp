@@ -15,7 +15,7 @@ namespace troupe {
 
 /// What a value is in the API. Whatever is text there stays as it was typed: 0755, 1.10, yes.
 /// `any` takes the structure that was typed, with every scalar as text, except `ttl` of DNS entries, `attr` of UEFI
-/// variables, and the dates and `create_only` of image metadata.
+/// variables, `snat` of forwarded ports, and the dates and `create_only` of image metadata.
 enum class yaml_shape { text, flag, list, map, map_of_maps, any };
 
 struct yaml_field {
