@@ -1,5 +1,6 @@
 #include "cli/migrate/host_mounts.hpp"
 
+#include "cli/base/mount_table.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
@@ -13,17 +14,6 @@
 
 namespace troupe {
 namespace {
-
-// The kernel writes a space as \040.
-std::string without_escapes(std::string_view text) {
-  std::string out;
-  for (size_t i = 0; i < text.size(); ++i) {
-    auto code = text[i] == '\\' ? parse_number<uint8_t>(text.substr(i + 1, 3), 8) : std::nullopt;
-    out += code ? static_cast<char>(*code) : text[i];
-    if (code) i += 3;
-  }
-  return out;
-}
 
 void add_disks(const std::filesystem::path& link, std::set<std::string>& out) {
   std::error_code none;
@@ -82,9 +72,8 @@ outcome<std::vector<host_mount>> host_mounts() {
     auto numbers = split(fields[2], ':');
     auto device =
         makedev(parse_number<unsigned>(numbers[0]).value_or(0), parse_number<unsigned>(numbers.back()).value_or(0));
-    auto& mount =
-        out.emplace_back(host_mount{without_escapes(fields[4]), std::string{rest[1]}, without_escapes(rest[2]), device,
-                                    rest[3].starts_with("rw"), disks_below(device)});
+    auto& mount = out.emplace_back(host_mount{mount_field(fields[4]), std::string{rest[1]}, mount_field(rest[2]),
+                                              device, rest[3].starts_with("rw"), disks_below(device)});
     if (mount.type == "btrfs") add_btrfs_disks(mount.source, mount.disks);
   }
   return out;
@@ -93,7 +82,7 @@ outcome<std::vector<host_mount>> host_mounts() {
 std::vector<std::string> host_swap_areas() {
   std::vector<std::string> out;
   for (auto table = read_whole_file("/proc/swaps").value_or(""); auto line : split_nonempty(table, '\n'))
-    if (line.starts_with('/')) out.push_back(without_escapes(line.substr(0, line.find_first_of(" \t"))));
+    if (line.starts_with('/')) out.push_back(mount_field(line.substr(0, line.find_first_of(" \t"))));
   return out;
 }
 

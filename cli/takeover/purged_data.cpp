@@ -1,4 +1,5 @@
 #include "cli/base/fields.hpp"
+#include "cli/base/mount_table.hpp"
 #include "cli/takeover/inventory.hpp"
 #include "cli/takeover/steps.hpp"
 #include "messages/try.hpp"
@@ -16,14 +17,6 @@ using nlohmann::json;
 bool is_within(const fs::path& path, const fs::path& directory) {
   auto relative = path.lexically_normal().lexically_relative(directory);
   return !relative.empty() && *relative.begin() != "..";
-}
-
-// The kernel writes a space as \040.
-std::string mount_field(std::string_view field) {
-  std::string out{field};
-  for (auto at = out.find('\\'); at != out.npos; at = out.find('\\', at + 1))
-    if (auto code = parse_number<char>(out.substr(at + 1, 3), 8)) out.replace(at, 4, 1, *code);
-  return out;
 }
 
 std::vector<fs::path> purged_directories(const old_server& old) {
