@@ -1,5 +1,6 @@
 #include "cli/base/fields.hpp"
 #include "cli/base/interrupt.hpp"
+#include "cli/doctor/damage.hpp"
 #include "cli/doctor/doctor.hpp"
 #include "cli/http/server.hpp"
 #include "cli/list/findings.hpp"
@@ -36,7 +37,8 @@ outcome<void> examine_daemon(diagnosis& found, const std::string& dir, const int
 
 outcome<nlohmann::json> ask_daemon(const std::string& dir, const std::string& url, const interrupt& stop) {
   server daemon{dir, &stop};
-  return TRY(daemon.request({.target = url, .timeout_ms = 30'000})).value("metadata", nlohmann::json::object());
+  auto envelope = TRY(daemon.request({.target = url, .timeout_ms = 30'000}));
+  return envelope.contains("metadata") ? std::move(envelope["metadata"]) : nlohmann::json::object();
 }
 
 outcome<void> run_doctor(const invocation& call) {
@@ -54,11 +56,13 @@ outcome<void> run_doctor(const invocation& call) {
   examine_programs(found, stop);
   found.add("ok", "troupe", release_version());
   found.subject = "daemon";
-  if (auto answered = examine_daemon(found, call.dir, stop); !answered)
+  if (auto answered = examine_daemon(found, call.dir, stop); !answered) {
     found.add("error", "API", answered.error().message,
               {geteuid() == 0 ? "systemctl restart troupe" : "sudo troupe doctor"});
-  else if (call.flag("--self-test"))
-    run_self_test(found, call, stop);
+  } else {
+    examine_damage(found, call.dir, stop);
+    if (call.flag("--self-test")) run_self_test(found, call, stop);
+  }
   report_findings(call, found.findings);
   TRY(stop.check());
   if (!call.flag("--report")) return {};

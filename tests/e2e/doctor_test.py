@@ -1,23 +1,35 @@
-"""troupe doctor: its findings on a host with faults, its self-test and its report."""
+"""troupe doctor: its findings on a host with faults, the damage of earlier releases, its self-test and its report."""
 
 import json
 import pathlib
 import re
+import shlex
 import signal
 import subprocess
 import unittest
+import uuid
 
 from driver_cases import members_of
+from identities import free_port
+from oci_registry import import_application
 from troupe_e2e import BIN, DaemonTest, eventually, run
 
 LIMITS = pathlib.Path(__file__).resolve().parents[2] / "packaging/10-troupe.conf"
 CONTAINER_ONLY = ("--self-test", "--vm-image", "none")
+# In a network namespace of its own: creates the interface, and advertises a router to it until it has a default route.
+ADVERTISE = """ip link add {0} up type veth peer name guest; echo 2 >/proc/sys/net/ipv6/conf/{0}/accept_ra
+ip link set guest up; ip address add fe80::2/64 dev guest nodad
+until ip -6 route show default | grep -q {0}; do /usr/bin/python3 -c '
+from socket import *
+out = socket(AF_INET6, SOCK_RAW, IPPROTO_ICMPV6)
+out.setsockopt(IPPROTO_IPV6, IPV6_MULTICAST_HOPS, 255)
+out.sendto(bytes([134, 0, 0, 0, 64, 0, 1, 0]) + bytes(8), ("ff02::1", 0, 0, if_nametoindex("guest")))' 2>/dev/null || sleep 0.1; done"""
 
 
 class Doctor(DaemonTest):
-    def doctor(self, *options, host="true"):
+    def doctor(self, *options, host="true", namespaces="-m"):
         """`host`: a script that changes what only the doctor sees."""
-        done = run("unshare", "-m", "sh", "-ec", f'{host}; exec "$@"', "-", BIN / "troupe", "doctor", "-f", "json", *options, env=self.daemon.env, check=False)
+        done = run("unshare", namespaces, "sh", "-ec", f'{host}; exec "$@"', "-", BIN / "troupe", "doctor", "-f", "json", *options, env=self.daemon.env, check=False)
         findings = json.loads(done.stdout or self.fail(done.stderr))
         self.assertEqual(done.returncode, any(one["status"] == "error" for one in findings), done.stderr)
         return {one["check"]: one for one in findings}
@@ -47,6 +59,67 @@ class Doctor(DaemonTest):
         found = self.doctor(host=f"cp -rL /usr/share/OVMF /usr/share/qemu/firmware {home}; sed -i 's|/usr/share|{home}|' {home}/firmware/*;"
                                  f"mount --bind {home}/firmware /usr/share/qemu/firmware; mount -t tmpfs none /usr/share/OVMF")
         self.assertEqual((found["UEFI"]["status"], pathlib.Path(found["UEFI"]["message"]).parent), ("ok", home / "OVMF"))
+
+    def application(self, word, *options, verb="create"):
+        if "/1.0/images/aliases/application" not in self.daemon.get("/1.0/images/aliases"):
+            import_application(self.daemon, "application")
+        name = self.daemon.name(word)
+        self.daemon.troupe(verb, "application", name, *options)
+        self.addCleanup(self.daemon.delete, name)
+        return name
+
+    def test_two_instances_of_a_service_on_one_directory_are_found(self):
+        data = self.daemon.home / "shared"
+        data.mkdir()
+        disk = ("-d", "data,type=disk", "-d", f"data,source={data}", "-d", "data,path=/data")
+        original = self.application("db", *disk, "-c", "oci.dns.aliases=db")
+        twin = self.application("twin", *disk, "-c", "oci.dns.aliases=twin")
+        self.application("dump", *disk, "-c", "oci.command=sleep 1")
+        self.assertEqual(self.doctor()["damage"]["status"], "ok")
+        self.daemon.troupe("config", "set", twin, "oci.hostname=twin")
+        for word, more in (("copy", ()), ("renamed", ("-c", "oci.dns.aliases=db", "-c", "environment.VERSION=2"))):
+            second = self.application(word, *disk, *more)
+            self.assertIn(f"{data}: {', '.join(sorted(f'default/{name}' for name in (original, second)))}.", self.doctor()["shared data"]["message"])
+            self.daemon.troupe("config", "device", "set", second, "data", "readonly=true")
+        self.assertEqual(self.doctor()["damage"]["status"], "ok")
+
+    def test_what_a_running_application_has_from_an_earlier_release_is_found(self):
+        home = self.daemon.home
+        (home / "media files/disk").mkdir(parents=True)
+        keys = ("media,type=disk", f"media,source={home}/media files", "media,path=/media", "media,shift=true",
+                "web,type=proxy", f"web,listen=tcp:{self.daemon.get(f'/1.0/networks/{self.daemon.bridge}')['config']['ipv4.address'].split('/')[0]}:{free_port()}",
+                "web,connect=tcp:0.0.0.0:80")
+        name = self.application("web", *(f"--device={key}" for key in keys), verb="launch")
+        self.assertEqual(self.doctor()["damage"]["status"], "ok")
+        interface = self.daemon.get(f"/1.0/instances/{name}")["config"]["volatile.eth0.host_name"]
+        mounted = f"mount -t tmpfs none '{home}/media files/disk'"
+        found = self.doctor(host=f"{mounted}; mount --bind /bin/true {BIN}/troupe-proxy; {ADVERTISE.format(interface)}", namespaces="-mn")
+        self.assertIn(f"{home}/media files/disk", found["hidden mount"]["message"])
+        self.assertEqual([found[check]["fix"] for check in ("published ports", "route from a guest")], [[f"troupe restart {name}"]] * 2)
+        self.daemon.turn("stop", name, force=True)
+        self.daemon.troupe(*shlex.split(found["hidden mount"]["fix"][-1], comments=True)[1:])
+        self.assertEqual(self.doctor(host=mounted)["damage"]["status"], "ok")
+
+    def test_copies_from_before_the_start_of_the_daemon_are_named(self):
+        self.daemon.troupe("storage", "volume", "create", "default", "replicated")
+        self.addCleanup(self.daemon.troupe, "storage", "volume", "delete", "default", "replicated")
+        name = self.daemon.launch("c")
+        self.addCleanup(self.daemon.delete, name)
+        self.daemon.troupe("storage", "volume", "attach", "default", "replicated", name, "/data")
+        self.daemon.troupe("snapshot", name)
+        for backup, optimized in (("plain", False), ("streams", True)):
+            self.daemon.troupe("query", "--wait", "-X", "POST", f"/1.0/instances/{name}/backups", "-d",
+                               json.dumps({"name": backup, "optimized_storage": optimized, "compression_algorithm": "none"}))
+        self.assertEqual(self.doctor()["damage"]["status"], "ok")
+        replica = {"id": self.daemon.get("/1.0/backup-status")[0]["id"], "updated_at": "2020-01-01T00:00:00Z", "overdue_at": "2020-01-02T00:00:00Z"}
+        report = {"id": str(uuid.uuid4()), "name": "standby/nightly"}
+        self.daemon.troupe("query", "--wait", "-X", "POST", "/1.0/replica-reports", "-d", json.dumps({**report, "replicas": [replica]}))
+        self.addCleanup(self.daemon.troupe, "query", "--wait", "-X", "POST", "/1.0/replica-reports", "-d", json.dumps(report))
+        self.daemon.stop()
+        self.daemon.start()
+        found = self.doctor()
+        self.assertEqual([found[check]["message"].rpartition(": ")[2] for check in ("backups", "replicas", "optimized backups")],
+                         [f"default/{name} (overdue)", f"default/{name}", f"default/{name}/streams"])
 
     def test_the_self_test_leaves_nothing_behind(self):
         before = self.resources()
