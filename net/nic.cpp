@@ -2,6 +2,8 @@
 
 #include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
+#include "net/guest_links.hpp"
+#include "net/link_use.hpp"
 #include "net/links.hpp"
 #include "net/names.hpp"
 #include "net/netlink.hpp"
@@ -9,7 +11,6 @@
 #include "net/nic_settings.hpp"
 #include "net/ovn/uplink_links.hpp"
 #include "net/routes.hpp"
-#include "net/sysctl.hpp"
 #include "net/vlan.hpp"
 
 #include <algorithm>
@@ -166,10 +167,16 @@ outcome<void> shape(nl_sock* socket, int index, uint64_t bits) {
   return {};
 }
 
-/// What is a port of a bridge needs no address of its own, for which it would go on asking its neighbours.
-outcome<void> silence(const nic_link& nic) {
-  auto key = "ipv6/conf/" + nic.host_name + "/disable_ipv6";
-  return read_net_sysctl(key) == "0" ? set_net_sysctl(key, "1") : outcome<void>{};
+// An interface loses its addresses and routes when it leaves the host, and so do those that depend on it.
+outcome<void> check_movable(nl_sock* socket, const std::string& name) {
+  auto link = TRY(netlink::find_link(socket, name));
+  if (!link) return {};
+  if (netlink::is_bridge(link.get()))
+    return fail(fault::invalid, "The bridge " + name + " cannot be moved into an instance");
+  auto use = TRY(use_of_link_or_dependents(socket, link.get()));
+  if (use.empty()) return {};
+  return fail(fault::in_use, "The interface " + name + " cannot be moved into an instance, because the host uses it (" +
+                                 use + "); use a macvlan or bridged NIC to share it");
 }
 
 outcome<void> isolate(const nic_link& nic) {
@@ -208,7 +215,6 @@ outcome<void> plug_nic(const nic_link& nic, pid_t leader) {
     return made;
   }
   outcome<void> up = claim_nic(nic);
-  if (up && nic.what == nic_kind::ovn) up = hide_host_from(nic.host_name); // before the kernel sets up IPv6 on it
   if (up && nic.has_host_end()) up = raise(socket.get(), nic.host_name);
   if (up) up = set_up_inside(nic, leader);
   if (up) return up;
@@ -223,8 +229,7 @@ outcome<void> prepare_nic(const nic_link& nic) {
   auto socket = TRY(netlink::open_route_socket());
   if (!nic.vlan.of.empty()) TRY(hold_vlan(socket.get(), nic.parent, nic.vlan, nic.mark, moves));
   if (!moves) return {};
-  if (auto link = TRY(netlink::find_link(socket.get(), nic.parent)); link && netlink::is_bridge(link.get()))
-    return fail(fault::invalid, "The bridge " + nic.parent + " cannot be moved into an instance");
+  if (nic.vlan.of.empty()) TRY(check_movable(socket.get(), nic.parent)); // `hold_vlan` refuses a VLAN of the host
   return override_link_settings(socket.get(), nic);
 }
 
@@ -248,7 +253,9 @@ outcome<void> adapt_to_datapath(const nic_link& nic, pid_t leader) {
 }
 
 outcome<void> claim_nic(const nic_link& nic) {
-  return nic.has_host_end() ? mark_link(nic.host_name, nic.mark) : outcome<void>{};
+  if (!nic.has_host_end()) return {};
+  TRY(mark_link(nic.host_name, nic.mark));
+  return protect_host_from(nic);
 }
 
 outcome<void> settle_nic(const nic_link& nic) {
@@ -258,8 +265,7 @@ outcome<void> settle_nic(const nic_link& nic) {
     auto end = TRY(netlink::need_link(socket.get(), nic.host_name));
     TRY(set_queue(socket.get(), end.get(), nic.queue_length));
     TRY(shape(socket.get(), rtnl_link_get_ifindex(end.get()), nic.ingress));
-    if (nic.what == nic_kind::bridged) TRY(silence(nic).and_then([&] { return isolate(nic); }));
-    if (nic.what == nic_kind::ovn) TRY(hide_host_from(nic.host_name));
+    if (nic.what == nic_kind::bridged) TRY(isolate(nic));
     TRY(set_port_vlans(socket.get(), nic.parent, nic.host_name, nic.vlans));
   }
   TRY(check_nic_routes(socket.get(), nic));

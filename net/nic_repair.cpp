@@ -1,6 +1,7 @@
 #include "net/nic_repair.hpp"
 
 #include "messages/try.hpp"
+#include "net/guest_links.hpp"
 #include "net/nic_routes.hpp"
 
 #include <utility>
@@ -91,6 +92,7 @@ outcome<bool> repair_host_end(nl_sock* socket, const nic_link& nic, pid_t leader
   index = rtnl_link_get_ifindex(end.get());
   TRY(restore_name(socket, nic, end, changes));
   if (nic.what == nic_kind::bridged) TRY(repair_port(socket, nic, leader, end, changes));
+  TRY(protect_host_from(nic));
   if (netlink::is_up(end.get())) return true;
   TRY(netlink::set_link(socket, end.get(), {.up = true}));
   changes.push_back("brought " + nic.host_name + " up");

@@ -1,6 +1,7 @@
 #include "net/tap.hpp"
 
 #include "messages/try.hpp"
+#include "net/guest_links.hpp"
 #include "net/links.hpp"
 #include "net/netlink.hpp"
 
@@ -19,6 +20,7 @@ using netlink::link_ptr;
 constexpr int tap_flags = IFF_TAP | IFF_NO_PI | IFF_VNET_HDR | IFF_MULTI_QUEUE;
 
 outcome<void> connect(const nic_link& nic) {
+  TRY(protect_host_from(nic));
   auto socket = TRY(netlink::open_route_socket());
   auto tap = TRY(netlink::need_link(socket.get(), nic.host_name));
   link_ptr change{rtnl_link_alloc()};

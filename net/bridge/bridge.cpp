@@ -1,6 +1,7 @@
 #include "net/bridge/bridge.hpp"
 
 #include "messages/try.hpp"
+#include "net/guest_links.hpp"
 #include "net/links.hpp"
 #include "net/names.hpp"
 #include "net/nic_routes.hpp"
@@ -89,6 +90,7 @@ outcome<bool> has_ipv6_routes(nl_sock* socket, int index) {
 /// bridge that needs none: instances could otherwise reach the host at the link-local address. A repair leaves it
 /// enabled (`keeps`), because a NIC may be about to add its route.
 outcome<void> prepare_ipv6(nl_sock* socket, int index, const bridge_plan& plan, bool keeps) {
+  TRY(ignore_routers_on(plan.name));
   const std::string base = "ipv6/conf/" + plan.name + "/";
   auto disabled = read_net_sysctl(base + "disable_ipv6");
   if (!disabled) {
@@ -98,7 +100,7 @@ outcome<void> prepare_ipv6(nl_sock* socket, int index, const bridge_plan& plan, 
   bool needed = !plan.ipv6.empty() || std::ranges::count(plan.routes, AF_INET6, &cidr::family) > 0 ||
                 (disabled == "0" && (keeps || TRY(has_ipv6_routes(socket, index))));
   TRY(set_net_sysctl(base + "disable_ipv6", needed ? "0" : "1"));
-  for (auto* key : {"accept_dad", "autoconf", "accept_ra"}) TRY(set_net_sysctl(base + key, "0"));
+  for (auto* key : {"accept_dad", "autoconf"}) TRY(set_net_sysctl(base + key, "0"));
   return {};
 }
 

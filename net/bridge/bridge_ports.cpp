@@ -1,6 +1,7 @@
 #include "net/bridge/bridge_ports.hpp"
 
 #include "messages/try.hpp"
+#include "net/link_use.hpp"
 #include "net/links.hpp"
 #include "net/names.hpp"
 #include "net/network_keys.hpp"
@@ -178,13 +179,8 @@ outcome<void> check_external_interface(nl_sock* socket, const std::string& name,
   if (master && bridge == rtnl_link_get_name(master.get())) return {};
   if (master) return refuse(std::string{"it is a port of "} + rtnl_link_get_name(master.get()));
   if (netlink::is_bridge(link.get())) return refuse("it is a bridge");
-  std::optional<cidr> address;
-  netlink::for_each<rtnl_addr>(TRY(netlink::dump_addresses(socket)), [&](rtnl_addr* entry) {
-    if (rtnl_addr_get_ifindex(entry) == rtnl_link_get_ifindex(link.get()) &&
-        rtnl_addr_get_scope(entry) != RT_SCOPE_LINK)
-      address = netlink::from_nl(rtnl_addr_get_local(entry));
-  });
-  if (address) return refuse("the host uses it with the address " + ip_text(*address));
+  if (auto use = TRY(own_use_of_link(socket, link.get())); !use.empty())
+    return refuse("the host uses it (" + use + ')');
   return {};
 }
 

@@ -1,11 +1,23 @@
 """The keys of a bridge, with real packets: NAT, routes, external interfaces, tunnels, IPv6 subnets and the fan."""
 
 import contextlib
+import socket
+import struct
 import unittest
 
 from network_e2e import OUTSIDE, Guest, Namespace, NetworkTest, Responder
 from network_peers import PEER_SETTINGS, ZONE_PORT, resolve, secondary_server
 from troupe_e2e import eventually
+
+
+def advertise(guest, link):
+    """Sends a router advertisement with a prefix for documentation. False: the link has no address to send from yet."""
+    header = struct.pack("!BBHBBHII", 134, 0, 0, 64, 0, 600, 0, 0)
+    prefix = struct.pack("!BBBBIII", 3, 4, 64, 0xC0, 600, 600, 0) + socket.inet_pton(socket.AF_INET6, "2001:db8:5::")
+    with guest.open_socket(socket.AF_INET6, socket.SOCK_RAW, socket.IPPROTO_ICMPV6) as sender, contextlib.suppress(OSError):
+        sender.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_MULTICAST_HOPS, 255)
+        return sender.sendto(header + prefix, ("ff02::1", 0, 0, guest.links()[link]["ifindex"])) > 0
+    return False
 
 
 class BridgeTest(NetworkTest):
@@ -53,6 +65,55 @@ class BridgeTest(NetworkTest):
         self.daemon.lxc("config", "device", "remove", self.guest.name, "eth1")
         after = self.host.links()["spare"]
         self.assertEqual([(one["mtu"], one["address"]) for one in (inside, after)], [(1300, "00:16:3e:11:22:33"), (1500, before["address"])])
+
+    def test_a_physical_nic_does_not_take_what_the_host_uses(self):
+        self.host.ip("link add lan up type bridge", "address add 192.0.2.10/24 dev lan", "link add port up master lan type veth peer name portpeer",
+                     "link add lower up type veth peer name lowerpeer", "link add upper link lower up type macvlan", "address add 2001:db8:9::1/64 dev upper nodad",
+                     "link add bare up type veth peer name barepeer", "link set barepeer up", "route add default dev bare metric 900")
+        self.addCleanup(self.host.ip, *(f"link delete {link}" for link in ("lan", "port", "lower", "bare")))
+        routes = lambda: self.host.run("ip", "route").stdout.replace("linkdown ", "")
+        before = routes()
+        for parent, use in (("eth0", "eth0 has the address"), ("port", "lan has the address"), ("lower", "upper has the address"), ("bare", "bare has a default route")):
+            self.assertIn(use, self.daemon.troupe("config", "device", "add", self.guest.name, "eth1", "nic", "nictype=physical", f"parent={parent}", check=False).stderr)
+        self.rejects("set", self.bridge, "bridge.external_interfaces=bare", saying="default route")
+        self.create(names=["uplink"], settings=["--type=physical", "parent=eth0"])
+        name = self.daemon.name("taker")
+        self.daemon.lxc("init", "busybox", name, "--network", "uplink")
+        self.addCleanup(self.daemon.delete, name)
+        self.assertIn("the host uses it", self.daemon.lxc("start", name, check=False).stderr)
+        self.assertEqual(routes(), before)
+
+    def test_a_guest_does_not_become_the_hosts_router(self):
+        def taken():
+            shown = self.host.run("ip", "-6", "route").stdout + self.host.run("ip", "-6", "-oneline", "address").stdout
+            return [line for line in shown.splitlines() if "2001:db8:5:" in line or "proto ra" in line]
+
+        def advertise_on_all():
+            for link in ("routed", "p2p"):
+                eventually(lambda: advertise(guest, link), f"an advertisement on {link}")
+
+        name = self.daemon.name("router")
+        self.host.run("sysctl", "net.ipv6.conf.default.accept_ra=2")  # as on a host that forwards IPv6
+        self.daemon.create(name, start=True, devices={"routed": {"type": "nic", "nictype": "routed", "name": "routed", "host_name": "torouted", "ipv6.address": "fd99::2"}})
+        self.addCleanup(self.daemon.delete, name)
+        self.daemon.troupe("config", "device", "add", name, "p2p", "nic", "nictype=p2p", "name=p2p", "host_name=top2p")
+        self.host.ip("address add fd98::1/64 dev top2p nodad")
+        guest = Namespace(self.daemon.get(f"/1.0/instances/{name}/state")["pid"])
+        advertise_on_all()
+        self.assertEqual(taken(), [])
+        redirects = [f"net.ipv{v}.conf.{link}.accept_redirects" for v in "46" for link in ("torouted", "top2p", self.bridge)]
+        self.assertEqual(set(self.host.run("sysctl", "--values", *redirects).stdout.split()), {"0"})
+
+        self.daemon.stop()
+        self.host.run("sysctl", *(f"net.ipv6.conf.{link}.accept_ra=2" for link in ("torouted", "top2p")))  # as an earlier release left them
+        advertise_on_all()
+        eventually(taken, "the guest's routes")
+        self.daemon.start()
+        eventually(lambda: not taken(), "their removal")
+        advertise_on_all()
+        self.assertEqual(taken(), [])
+        for own in ("fd99::2 dev torouted", "fd98::/64 dev top2p", "fe80::/64 dev top2p"):
+            self.assertIn(own, self.host.run("ip", "-6", "route").stdout)
 
     def test_external_routes_of_a_nic(self):
         subnets = {"4": "198.51.100.0/28", "6": "2001:db8:7::/64"}

@@ -1,0 +1,70 @@
+#include "net/link_use.hpp"
+
+#include "messages/try.hpp"
+
+#include <linux/rtnetlink.h>
+#include <netlink/route/route.h>
+#include <set>
+#include <string_view>
+#include <vector>
+
+namespace troupe {
+namespace {
+
+bool is_default_route_over(rtnl_route* route, int link) {
+  auto family = rtnl_route_get_family(route);
+  if ((family != AF_INET && family != AF_INET6) || rtnl_route_get_type(route) != RTN_UNICAST ||
+      nl_addr_get_prefixlen(rtnl_route_get_dst(route)) != 0)
+    return false;
+  for (int hop = 0; hop < rtnl_route_get_nnexthops(route); ++hop)
+    if (rtnl_route_nh_get_ifindex(rtnl_route_nexthop_n(route, hop)) == link) return true;
+  return false;
+}
+
+bool has_link_kind(rtnl_link* link, std::string_view kind) {
+  return rtnl_link_get_type(link) != nullptr && rtnl_link_get_type(link) == kind;
+}
+
+// The kernel reports a veth's peer in the same field as a VLAN's parent, and either may be in another namespace.
+bool depends_on_link(rtnl_link* upper, rtnl_link* lower) {
+  if (rtnl_link_get_master(lower) == rtnl_link_get_ifindex(upper)) return true;
+  int32_t other_namespace = 0;
+  return rtnl_link_get_link(upper) == rtnl_link_get_ifindex(lower) && !has_link_kind(upper, "veth") &&
+         rtnl_link_get_link_netnsid(upper, &other_namespace) != 0;
+}
+
+} // namespace
+
+outcome<std::string> own_use_of_link(nl_sock* socket, rtnl_link* link) {
+  const std::string name = rtnl_link_get_name(link);
+  const int index = rtnl_link_get_ifindex(link);
+  std::string use;
+  netlink::for_each<rtnl_addr>(TRY(netlink::dump_addresses(socket)), [&](rtnl_addr* entry) {
+    if (!use.empty() || rtnl_addr_get_ifindex(entry) != index || rtnl_addr_get_scope(entry) == RT_SCOPE_LINK) return;
+    if (auto address = netlink::from_nl(rtnl_addr_get_local(entry)))
+      use = name + " has the address " + ip_text(*address);
+  });
+  if (!use.empty()) return use;
+  netlink::for_each<rtnl_route>(TRY(netlink::dump_routes(socket)), [&](rtnl_route* route) {
+    if (is_default_route_over(route, index)) use = name + " has a default route";
+  });
+  return use;
+}
+
+outcome<std::string> use_of_link_or_dependents(nl_sock* socket, rtnl_link* link) {
+  auto all = TRY(netlink::dump_links(socket));
+  std::set<int> seen{rtnl_link_get_ifindex(link)};
+  for (std::vector<rtnl_link*> pending{link}; !pending.empty();) {
+    auto* next = pending.back();
+    pending.pop_back();
+    if (auto use = TRY(own_use_of_link(socket, next)); !use.empty()) return use;
+    // The kernel does not show which of Open vSwitch's bridges a port belongs to.
+    if (next != link && has_link_kind(next, "openvswitch")) return std::string{"it is a port of Open vSwitch"};
+    netlink::for_each<rtnl_link>(all, [&](rtnl_link* other) {
+      if (depends_on_link(other, next) && seen.insert(rtnl_link_get_ifindex(other)).second) pending.push_back(other);
+    });
+  }
+  return std::string{};
+}
+
+} // namespace troupe
