@@ -2,6 +2,7 @@
 
 #include "actors/cloud/cloud_job.hpp"
 #include "actors/cloud/damage.hpp"
+#include "actors/records/boot_order.hpp"
 #include "actors/records/expander.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
@@ -19,14 +20,15 @@ struct cloud_instance {
   member_id owner = 0;
   config_map config;
   bool runs = false, has_saved_state = false;
+  boot_order::place place = {};
 
   int64_t number(const char* name, int64_t fallback) const {
     return parse_number<int64_t>(get(config, name)).value_or(fallback);
   }
 };
 
-/// Of the members that are online, with the highest value of `priority_key` first.
-std::vector<cloud_instance> instances_by(const snapshot& records, const char* priority_key) {
+/// Those of the members that are online.
+std::vector<cloud_instance> online_instances(const snapshot& records) {
   std::vector<cloud_instance> out;
   expander expand{records};
   auto online = online_members(records);
@@ -39,13 +41,18 @@ std::vector<cloud_instance> instances_by(const snapshot& records, const char* pr
       out.push_back(
           {key, text(spec.getProject()), text(spec.getName()), owner, expand(spec).config, runs, spec.getStateful()});
     });
-  std::ranges::stable_sort(out, std::greater{}, [&](auto& one) { return one.number(priority_key, 0); });
   return out;
 }
 
-/// Changes the instances of one priority together. Returns those for which that has failed, each with the reason.
+void sort_by_priority(const snapshot& records, std::vector<cloud_instance>& all, const char* priority_key) {
+  boot_order order{records};
+  for (const auto& one : all) order.add(one.project, one.number(priority_key, 0));
+  for (auto& one : all) one.place = order.place_of(one.project, one.number(priority_key, 0));
+  std::ranges::stable_sort(all, std::greater{}, &cloud_instance::place);
+}
+
+/// Changes the instances of one place together. Returns those for which that has failed, each with the reason.
 outcome<config_map> change_in_waves(const cloud_job& job, const std::vector<cloud_instance>& all,
-                                    const char* priority_key,
                                     const std::function<void(const cloud_instance&, state_builder)>& request) {
   auto begin = [&](const cloud_instance& one) {
     return job.ask(
@@ -54,8 +61,7 @@ outcome<config_map> change_in_waves(const cloud_job& job, const std::vector<clou
   config_map failed;
   for (auto next = all.begin(); next != all.end();) {
     std::vector<std::pair<const cloud_instance*, outcome<member_reply>>> wave;
-    for (auto priority = next->number(priority_key, 0);
-         next != all.end() && next->number(priority_key, 0) == priority && wave.size() < instances_at_once; ++next)
+    for (auto place = next->place; next != all.end() && next->place == place && wave.size() < instances_at_once; ++next)
       wave.emplace_back(&*next, begin(*next));
     for (auto& [one, begun] : wave) {
       auto done = job.finish(one->owner, begun);
@@ -96,21 +102,21 @@ outcome<void> suspend_failover(const cloud_job& job) {
 }
 
 outcome<void> stop_instances(const cloud_job& job) {
-  constexpr const char* priority_key = "boot.stop.priority";
   constexpr int64_t usual_timeout = 30;
-  auto running = instances_by(job.records(), priority_key);
+  auto running = online_instances(job.records());
   std::erase_if(running, [](auto& one) { return !one.runs; });
+  sort_by_priority(job.records(), running, "boot.stop.priority");
   TRY(job.edit([&](cloud_edit& cloud) {
     std::set<std::string> keys{cloud.spec.stopped_instances.begin(), cloud.spec.stopped_instances.end()};
     for (auto& one : running) keys.insert(one.key);
     cloud.spec.stopped_instances = {keys.begin(), keys.end()};
   }));
-  auto failed = TRY(change_in_waves(job, running, priority_key, [](auto& one, state_builder to) {
+  auto failed = TRY(change_in_waves(job, running, [](auto& one, state_builder to) {
     to.setAction("stop");
     to.setTimeout(one.number("boot.host_shutdown_timeout", usual_timeout));
   }));
   std::erase_if(running, [&](auto& one) { return !failed.contains(one.key); });
-  failed = TRY(change_in_waves(job, running, priority_key, [](auto&, state_builder to) {
+  failed = TRY(change_in_waves(job, running, [](auto&, state_builder to) {
     to.setAction("stop");
     to.setForce(true);
   }));
@@ -162,12 +168,12 @@ outcome<void> resume_failover(const cloud_job& job) {
 
 // Those that fail, and those of offline members, stay in the list for the next `cloud start`.
 outcome<void> start_instances(const cloud_job& job) {
-  constexpr const char* priority_key = "boot.autostart.priority";
   auto listed = job.spec().stopped_instances;
   std::set<std::string> waiting{listed.begin(), listed.end()};
-  auto due = instances_by(job.records(), priority_key);
+  auto due = online_instances(job.records());
   std::erase_if(due, [&](auto& one) { return waiting.erase(one.key) == 0 || one.runs; });
-  auto failed = TRY(change_in_waves(job, due, priority_key, [](auto& one, state_builder to) {
+  sort_by_priority(job.records(), due, "boot.autostart.priority");
+  auto failed = TRY(change_in_waves(job, due, [](auto& one, state_builder to) {
     to.setAction("start");
     to.setStateful(one.has_saved_state);
   }));

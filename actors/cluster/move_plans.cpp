@@ -7,6 +7,7 @@
 #include "actors/config/device_options.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/migrating_disks.hpp"
+#include "actors/records/boot_order.hpp"
 #include "actors/records/job_records.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
@@ -147,14 +148,26 @@ int64_t priority_of(const snapshot& records, const spec_record& spec) {
 
 /// By whether they run, and then by their priorities.
 auto in_order_of_failover(const snapshot& records, const std::set<member_id>& lost, bool all) {
-  std::multimap<std::pair<bool, int64_t>, spec_record, std::greater<>> out;
+  struct survivor {
+    spec_record spec;
+    std::string project;
+    bool runs = false;
+    int64_t priority = 0;
+  };
+  std::vector<survivor> found;
+  boot_order order{records};
   for (auto member : lost)
     for (const auto& [where, key] : things_at(records, location_of_member(member))) {
       auto spec = where == table::instances ? load<schema::InstanceSpec>(records, where, key) : std::nullopt;
-      if (spec && survives_member(records, {where, key}))
-        out.emplace(std::pair{is_meant_to_run(records, member, key), priority_of(records, *spec)},
-                    all ? without_lost_disks(records, *spec) : *spec);
+      if (!spec || !survives_member(records, {where, key})) continue;
+      found.push_back(
+          {*spec, key.substr(0, key.find('/')), is_meant_to_run(records, member, key), priority_of(records, *spec)});
+      order.add(found.back().project, found.back().priority);
     }
+  std::multimap<std::pair<bool, boot_order::place>, spec_record, std::greater<>> out;
+  for (const auto& one : found)
+    out.emplace(std::pair{one.runs, order.place_of(one.project, one.priority)},
+                all ? without_lost_disks(records, one.spec) : one.spec);
   return out;
 }
 
@@ -243,13 +256,13 @@ move_plan plan_failover(const snapshot& records, const std::set<member_id>& lost
   auto places = placer_without(records, lost);
   std::optional<std::map<member_id, reservation>> idle; // read only if it is needed
   for (const auto& [rank, spec] : in_order_of_failover(records, lost, all)) {
-    auto [runs, priority] = rank;
+    const bool runs = rank.first;
     auto effective = spec.read([&](auto s) { return expand(records, s); });
     auto mode = get(effective.config, "cluster.evacuate", "auto");
     if (mode == "stop" && !all) continue;
     auto& one = out.emplace_back(plan_for(records, spec));
     one.what = move_action::take_over;
-    one.reason = "It is on a shared pool, and its priority is " + std::to_string(priority);
+    one.reason = "It is on a shared pool, and its priority is " + std::to_string(priority_of(records, spec));
     if (!all && mode == "auto" && spec.read([&](auto s) { return is_bound_to_host(records, s); })) {
       one.refusal = {fault::wrong_state, host_bound};
       continue;

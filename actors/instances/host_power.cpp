@@ -53,12 +53,20 @@ bool runs_now(const snapshot& records, const std::string& key) {
   return status && status->read([](auto s) { return s.getMonitor() > 0 && view(s.getBootId()) == boot_id(); });
 }
 
+std::vector<std::string> instances_in_waves(const std::vector<wave>& waves) {
+  std::vector<std::string> out;
+  for (const auto& one : waves) {
+    for (const auto& [key, timeout] : one.members) out.push_back(key);
+    for (const auto& branch : one.branches) std::ranges::copy(instances_in_waves(branch), std::back_inserter(out));
+  }
+  return out;
+}
+
 std::string marks_to_keep(const snapshot& records, const std::vector<wave>& waves, const std::set<std::string>& ran) {
   std::string out;
-  for (auto& one : waves)
-    for (auto& [key, timeout] : one.members)
-      if (auto spec = ran.contains(key) && !runs_now(records, key) ? own_instance(records, key) : std::nullopt)
-        out += (out.empty() ? "" : ",") + spec->read([&, &id = key](auto s) { return boot_mark(records, id, s); });
+  for (const auto& key : instances_in_waves(waves))
+    if (auto spec = ran.contains(key) && !runs_now(records, key) ? own_instance(records, key) : std::nullopt)
+      out += (out.empty() ? "" : ",") + spec->read([&](auto s) { return boot_mark(records, key, s); });
   return out;
 }
 
@@ -208,6 +216,9 @@ void run_waves(caf::event_based_actor* self, const std::shared_ptr<std::vector<w
                const one_change& change, const std::function<void()>& then) {
   if (at == waves->size()) return then();
   auto& now = (*waves)[at];
+  for (const auto& branch : now.branches)
+    run_waves(self, std::make_shared<std::vector<wave>>(branch), 0, change, [] {});
+  if (now.members.empty()) return run_waves(self, waves, at + 1, change, then);
   auto left = std::make_shared<size_t>(now.members.size());
   auto one_done = [self, waves, at, change, then, left] {
     if (--*left > 0) return;
@@ -256,9 +267,7 @@ void start_with_host(caf::event_based_actor* self, services& with, std::set<std:
 
 void stop_with_host(caf::event_based_actor* self, services& with, std::function<void()> then) {
   auto waves = std::make_shared<std::vector<wave>>(waves_to_stop(with.db.read()));
-  std::string list;
-  for (auto& one : *waves)
-    for (auto& [key, timeout] : one.members) list += (list.empty() ? "" : ",") + key;
+  auto list = joined(instances_in_waves(*waves), ",");
   propose_quietly(self, with, {{}, {{table::meta, gone_down_key, list}}});
   host_power host{self, with};
   host.tell_cluster(list, [host, waves, then = std::move(then)] {

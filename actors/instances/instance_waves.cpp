@@ -2,6 +2,7 @@
 
 #include "actors/config/config_keys.hpp"
 #include "actors/instances/instance_status.hpp"
+#include "actors/records/boot_order.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/project_shares.hpp"
@@ -26,16 +27,17 @@ bool is_stopped(const snapshot& records, std::string_view key) {
   return !status || status->read([](auto s) { return s.getState() == schema::InstanceStatus::State::STOPPED; });
 }
 
-using grouped = std::map<int64_t, wave, std::greater<>>;
+template <class Place>
+using grouped = std::map<Place, wave, std::greater<>>;
 
-std::vector<wave> in_order(grouped all) {
+template <class Place>
+std::vector<wave> in_order(grouped<Place> all) {
   std::vector<wave> out;
-  for (auto& [priority, one] : all) {
-    one.priority = priority;
-    out.push_back(std::move(one));
-  }
+  for (auto& [place, one] : all) out.push_back(std::move(one));
   return out;
 }
+
+std::string project_in_key(const std::string& key) { return key.substr(0, key.find('/')); }
 
 template <class Use>
 void each_instance(const snapshot& records, Use&& use) {
@@ -46,28 +48,42 @@ void each_instance(const snapshot& records, Use&& use) {
 } // namespace
 
 std::vector<wave> waves_to_start(const snapshot& records, const std::set<std::string>& ran) {
-  grouped all;
+  boot_order order{records};
+  grouped<int64_t> all;
+  std::map<std::string, grouped<int64_t>> branches;
   each_instance(records, [&](const std::string& key, const config_map& config) {
+    auto project = project_in_key(key);
     auto wish = get(config, "boot.autostart");
     if (wish.empty() ? !ran.contains(key) : !is_true(wish)) return;
     if (is_true(get(config, "security.protection.start"))) return;
-    if (!check_not_suspended(records, key.substr(0, key.find('/')))) return;
+    if (!check_not_suspended(records, project)) return;
     auto status = load<schema::InstanceStatus>(records, table::statuses, key);
     if (status && has_migrated(*status)) return;
-    auto& mine = all[number(config, "boot.autostart.priority", 0)];
+    auto& waves = order.is_confined(project) ? branches[project] : all;
+    auto& mine = waves[number(config, "boot.autostart.priority", 0)];
     mine.members.emplace_back(key, 0);
     mine.pause = std::max(mine.pause, bounded_wait(number(config, "boot.autostart.delay", 0)));
   });
+  for (auto& [project, waves] : branches) all[0].branches.push_back(in_order(std::move(waves)));
   return in_order(std::move(all));
 }
 
 std::vector<wave> waves_to_stop(const snapshot& records) {
-  grouped all;
+  struct running {
+    std::string key;
+    int64_t priority = 0, timeout = 0;
+  };
+  std::vector<running> found;
+  boot_order order{records};
   each_instance(records, [&](const std::string& key, const config_map& config) {
     if (is_stopped(records, key)) return;
-    all[number(config, "boot.stop.priority", 0)].members.emplace_back(
-        key, number(config, "boot.host_shutdown_timeout", stop_seconds));
+    found.push_back(
+        {key, number(config, "boot.stop.priority", 0), number(config, "boot.host_shutdown_timeout", stop_seconds)});
+    order.add(project_in_key(key), found.back().priority);
   });
+  grouped<boot_order::place> all;
+  for (const auto& one : found)
+    all[order.place_of(project_in_key(one.key), one.priority)].members.emplace_back(one.key, one.timeout);
   return in_order(std::move(all));
 }
 

@@ -1,9 +1,11 @@
-"""Instances whose start fails when the host boots: they are tried again, reported, and started at a later boot."""
+"""Instances at the host's boot: their order, and failed starts, which are tried again, reported, and repeated at a later boot."""
 
+import itertools
 import signal
 import unittest
 
-from troupe_e2e import DaemonTest, eventually
+from event_stream import EventStream
+from troupe_e2e import COMMAND_SECONDS, DaemonTest, eventually
 
 
 class AutostartTest(DaemonTest):
@@ -46,6 +48,34 @@ class AutostartTest(DaemonTest):
         eventually(lambda: self.daemon.status(never) == "Running", "its start at the next boot")
         eventually(lambda: self.warnings()[never]["status"] == "resolved", "the end of the warning")
         self.assertEqual(self.daemon.status(late), "Stopped")
+
+    def test_a_restricted_project_orders_only_its_own_instances(self):
+        for project in ("greedy", "modest"):
+            self.daemon.outcome("POST", "/1.0/projects", {"name": project, "storage": "default", "config": {"restricted": "true", "features.images": "false"}})
+            self.addCleanup(self.daemon.outcome, "DELETE", f"/1.0/projects/{project}?force=true")
+
+        def launch(project, word, priority, delay=0):
+            name = self.daemon.name(word)
+            settings = [f"boot.autostart.priority={priority}", f"boot.stop.priority={priority}", f"boot.autostart.delay={delay}"]
+            self.daemon.troupe("launch", "busybox", name, "--project", project, *(f"--config={one}" for one in settings))
+            return name
+
+        router, last = launch("default", "router", 10), launch("default", "last", -1)
+        first, second, other = launch("greedy", "first", 1000, delay=86400), launch("greedy", "second", 999), launch("modest", "other", 0)
+        self.daemon.stop(signal.SIGPWR)
+        self.daemon.start()
+        running = lambda: {one["name"] for one in self.daemon.get("/1.0/instances?recursion=1&all-projects=true") if one["status"] == "Running"}
+        eventually(lambda: running() >= {router, last, first, other}, "the start of all but the delayed instance")
+        self.assertNotIn(second, running())
+
+        with EventStream(self.daemon.dir, COMMAND_SECONDS, type="lifecycle", since="beginning", **{"all-projects": "true"}) as stream:
+            history = list(itertools.takewhile(lambda frame: frame["type"] != "bookmark", stream))
+        history = [(one["metadata"]["action"], one["metadata"]["source"].split("?")[0].rpartition("/")[2]) for one in history]
+        stopped = [name for action, name in history if action in ("instance-shutdown", "instance-stopped") and name in (router, first, second, last)]
+        self.assertEqual(stopped, [router, first, second, last])
+        self.assertEqual([name for action, name in history if action == "instance-started"][-4], router)
+        for name in (router, last):
+            self.daemon.delete(name)
 
 
 if __name__ == "__main__":
