@@ -1,3 +1,4 @@
+#include "actors/daemon/project_warnings.hpp"
 #include "actors/daemon/scheduler.hpp"
 #include "actors/operations/operations.hpp"
 
@@ -36,14 +37,15 @@ struct agenda_changed { // INTERNAL: what a delivery is about
   // the prefix of the keys in a project
   std::string instance = {};
 };
-struct agenda_lost { // INTERNAL: the events ended
+struct warnings_due {}; // INTERNAL: a change may have resolved the warning of a project
+struct agenda_lost {    // INTERNAL: the events ended
   uint64_t reader = 0;
 };
 
 namespace {
 
 constexpr uint32_t credits = 256;
-constexpr auto retry_pause = std::chrono::seconds{1};
+constexpr auto retry_pause = std::chrono::seconds{1}, warnings_pause = std::chrono::seconds{1};
 constexpr int64_t sleep_most = 3600; // the clock may be set
 constexpr int64_t retry_seconds = 60, retry_image_seconds = 3600;
 
@@ -55,6 +57,8 @@ struct agenda {
   uint64_t alarm = 0, reader = 0;
   subscription_ptr events;
   std::map<std::string, int64_t> tried; // images: before that moment nothing is tried again
+  project_warnings warnings{with};
+  bool are_warnings_due = false;
 };
 using agenda_ptr = std::shared_ptr<agenda>;
 
@@ -185,6 +189,7 @@ void look_at_all(const agenda_ptr& me) {
   look_at_instances(me, records, "");
   each_own_volume(records, "", [&](auto& key, auto& volume) { note(me, key, next_moment(records, volume)); });
   look_at_images(me, records, "");
+  me->warnings.check_all();
 }
 
 // ---- what is done
@@ -415,6 +420,14 @@ void look_again(const agenda_ptr& me, const agenda_changed& what) {
   look_at(me, records, what.instance);
 }
 
+// A check reads whole projects, so a burst of changes causes only one.
+void update_warnings(const agenda_ptr& me, const agenda_changed& what) {
+  if (what.concerns == agenda_changed::what::images && !what.instance.empty()) // the project's config has changed
+    me->warnings.check(what.instance.substr(0, what.instance.find('/')));
+  if (me->warnings.has_reported() && !std::exchange(me->are_warnings_due, true))
+    send_later(me->self, warnings_pause, warnings_due{});
+}
+
 void on_change(const agenda_ptr& me, const agenda_changed& what) {
   if (what.reader != me->reader || !me->events) return;
   me->events->grant(1);
@@ -424,6 +437,7 @@ void on_change(const agenda_ptr& me, const agenda_changed& what) {
   if (what.concerns == agenda_changed::what::taken)
     with_spec(me, what.instance, [&](auto& records, auto spec) { prune(me, records, spec); });
   look_again(me, what);
+  update_warnings(me, what);
   set_alarm(me);
 }
 
@@ -444,6 +458,10 @@ caf::behavior scheduler(caf::event_based_actor* self, services& with) {
         if (due.alarm == me->alarm) serve_due(me);
       },
       [me](const agenda_changed& what) { on_change(me, what); },
+      [me](const warnings_due&) {
+        me->are_warnings_due = false;
+        me->warnings.check_reported();
+      },
       [me](const agenda_lost& lost) {
         if (lost.reader == me->reader) subscribe(me);
       },

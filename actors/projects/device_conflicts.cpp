@@ -2,12 +2,14 @@
 
 #include "actors/config/device_options.hpp"
 #include "actors/config/instance_firewall.hpp"
+#include "actors/projects/mac_owners.hpp"
 #include "actors/projects/ovn_nics.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/mention_index.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "backends/instance/instance_driver.hpp"
+#include "messages/try.hpp"
 #include "net/bridge/fan.hpp"
 #include "net/cidr.hpp"
 #include "net/names.hpp"
@@ -301,6 +303,7 @@ outcome<void> address_claims::add(const snapshot& records, const expansion& effe
 }
 
 outcome<void> check_beside_running(const snapshot& records, std::string_view id, const expansion& effective) {
+  TRY(check_macs_at_start(records, id, effective));
   auto wanted = wishes_of(with_ports(records, effective));
   std::erase_if(wanted, [&](auto& one) {
     return one.option != "hwaddr" && find_network(records, {"default", one.network});

@@ -32,6 +32,7 @@ private:
 
 /// For the start of instance `id` (PROJECT/NAME): in_use if a running instance on this host has one of its configured
 /// MAC addresses, or one of its static addresses on an unmanaged bridge. A managed network checks its own addresses.
+/// It includes `check_macs_at_start`.
 outcome<void> check_beside_running(const snapshot& records, std::string_view id, const expansion& effective);
 
 /// For the commit: of two who take the same address at the same moment one is refused.

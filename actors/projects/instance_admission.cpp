@@ -4,6 +4,8 @@
 #include "actors/config/instance_kinds.hpp"
 #include "actors/config/volume_content.hpp"
 #include "actors/projects/device_conflicts.hpp"
+#include "actors/projects/lifted_limits.hpp"
+#include "actors/projects/mac_owners.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
@@ -11,6 +13,7 @@
 #include "actors/records/placement_groups.hpp"
 #include "actors/records/project_shares.hpp"
 #include "actors/records/shared_pools.hpp"
+#include "actors/resources/hooks.hpp"
 #include "messages/may_read.hpp"
 #include "messages/try.hpp"
 
@@ -33,6 +36,7 @@ resolved_instance resolve(const snapshot& records, const instance_draft& wanted,
       expand_at(records, out.project.home_of(feature::profiles), wanted.profiles, wanted.config, wanted.devices);
   out.effective.project = out.project.name;
   if (replaced) out.before = replaced->read([&](auto spec) { return expand(records, spec); });
+  out.replaces = wanted.replaces;
   out.is_snapshot = wanted.name.empty();
   out.carried_over = wanted.carried_over;
   out.by_provider = wanted.by_provider;
@@ -114,6 +118,27 @@ outcome<void> check_with_arriving_disks(const resolved_instance& it) {
   return check_kind(it.type, disks).and_then([&] { return check_expanded(it.records, it.project, it.type, others); });
 }
 
+// `before`: what the instance has in this project already.
+outcome<void> check_no_limit_lifted(const resolved_instance& it, const expansion& before) {
+  TRY(new_violation(check_root_is_bounded(it.project, before), check_root_is_bounded(it.project, it.effective)));
+  if (it.carried_over) return {}; // a restore cannot change the key, and the container runs with a hard limit
+  return new_violation(check_memory_is_bounded(it.project, it.type, before),
+                       check_memory_is_bounded(it.project, it.type, it.effective));
+}
+
+std::vector<mac_conflict> new_mac_conflicts(const resolved_instance& it) {
+  return mac_conflicts(it.records, it.replaces, it.effective, it.before ? &*it.before : nullptr);
+}
+
+// A restore must not fail because another project has taken a generated address meanwhile. Its planner generates one.
+void drop_foreign_macs(resolved_instance& it, instance_draft& wanted) {
+  for (const auto& conflict : new_mac_conflicts(it)) {
+    auto key = "volatile." + conflict.device + ".hwaddr";
+    wanted.config.erase(key);
+    it.effective.config.erase(key);
+  }
+}
+
 // ---- at the commit
 
 outcome<batch> admit_again(const snapshot& now, const instance_draft& wanted, const project_use& granted) {
@@ -140,20 +165,23 @@ outcome<project_use> judge(const resolved_instance& it) {
   const auto& before = it.before && it.before->project == it.project.name ? *it.before : nothing;
   if (get(before.config, mounted_types_key) != get(it.effective.config, mounted_types_key))
     TRY(check_mounts_allowed(it.project, it.effective.config));
+  TRY(check_no_limit_lifted(it, before));
   TRY(check_rules_enforceable(it.records, it.project, it.effective));
   if (!it.by_provider) TRY(check_no_target_taken(it.records, it.project, it.effective.devices, before.devices));
   if (it.type == schema::InstanceType::CONTAINER) TRY(check_sizes_enforced(it.records, it.project, it.root("pool")));
   if (auto group = placement_group_key(it.project.name, it.effective.config);
       !group.empty() && !find_placement_group(it.records, group))
     return fail(fault::invalid, "Placement group \"" + group.substr(group.find('/') + 1) + "\" does not exist");
-  auto good = check_together(it.records, it.effective, it.before ? &*it.before : nullptr, it.carried_over);
-  return good ? use : tl::unexpected{good.error()};
+  TRY(check_together(it.records, it.effective, it.before ? &*it.before : nullptr, it.carried_over));
+  auto conflicts = new_mac_conflicts(it);
+  return conflicts.empty() ? use : tl::unexpected{conflicts.front().refusal};
 }
 
 outcome<admitted_instance> admit(const snapshot& records, const principal& who, instance_draft wanted) {
   wanted.by_provider = !acts_for_tenant(who);
   auto replaced = replaced_by(records, wanted);
   auto resolved = resolve(records, wanted, replaced);
+  if (resolved.carried_over && !resolved.is_snapshot) drop_foreign_macs(resolved, wanted);
   admitted_instance it{std::move(resolved), std::move(wanted)};
   if (auto good = judge_request(who, it.wanted_, it, replaced); !good) return tl::unexpected{good.error()};
   auto use = judge(it);

@@ -33,6 +33,7 @@ struct resolved_instance {
   bool is_snapshot = false;
   bool carried_over = false, by_provider = false; // these three are as in the draft
   std::vector<std::string> arriving_disks = {};
+  std::string replaces = {}; // PROJECT/NAME of `before`
 
   /// An option of its root disk: "pool", "size". Only after `judge`, which finds out that there is one.
   std::string root(std::string_view option) const { return std::string{get(*root_disk(effective.devices), option)}; }

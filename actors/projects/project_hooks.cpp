@@ -2,6 +2,7 @@
 #include "actors/config/project_keys.hpp"
 #include "actors/config/user_keys.hpp"
 #include "actors/config/volume_content.hpp"
+#include "actors/projects/lifted_limits.hpp"
 #include "actors/projects/network_limit.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/projects/project_limits.hpp"
@@ -12,6 +13,7 @@
 #include "actors/records/image_records.hpp"
 #include "actors/records/listener_records.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "actors/records/project_shares.hpp"
@@ -157,14 +159,31 @@ outcome<void> check_instances_stay_allowed(const snapshot& records, const projec
                                            const project_facts& after) {
   expander expand{records};
   for (const auto& key : keys_of(records, table::instances, after.name + '/')) {
-    auto effective = load<schema::InstanceSpec>(records, table::instances, key).value().read([&](auto spec) {
-      return expand(spec);
-    });
+    auto record = load<schema::InstanceSpec>(records, table::instances, key).value();
+    auto type = record.read([](auto spec) { return spec.getType(); });
+    auto effective = record.read([&](auto spec) { return expand(spec); });
     auto good =
         new_violation(check_mounts_allowed(before, effective.config), check_mounts_allowed(after, effective.config));
+    if (good) good = new_violation(check_root_is_bounded(before, effective), check_root_is_bounded(after, effective));
+    if (good)
+      good = new_violation(check_memory_is_bounded(before, type, effective),
+                           check_memory_is_bounded(after, type, effective));
     if (good) good = check_rules_enforceable(records, after, effective);
     if (!good)
       return fail(good.error().code, "Instance \"" + key.substr(key.find('/') + 1) + "\": " + good.error().message);
+  }
+  return {};
+}
+
+outcome<void> check_volumes_stay_bounded(const snapshot& records, const project_facts& before,
+                                         const project_facts& after) {
+  for (const auto& key : keys_of(records, table::custom_volumes, after.name + '/')) {
+    auto volume = load<schema::VolumeSpec>(records, table::custom_volumes, key).value();
+    auto place = place_of(volume);
+    auto size = config_in(volume)["size"];
+    auto good =
+        new_violation(check_size_is_bounded(before, place.pool, size), check_size_is_bounded(after, place.pool, size));
+    if (!good) return fail(good.error().code, "Storage volume \"" + place.name + "\": " + good.error().message);
   }
   return {};
 }
@@ -215,6 +234,7 @@ void admit_update(resource_change& change, const config_map& before, const confi
     TRY(check_contents(now, {name, after}));
     TRY(check_profiles_stay_allowed(now, {name, before}, {name, after}));
     TRY(check_instances_stay_allowed(now, {name, before}, {name, after}));
+    TRY(check_volumes_stay_bounded(now, {name, before}, {name, after}));
     TRY(check_policies(now, {name, before}, {name, after}));
     TRY(check_network_limit(now, name, after));
     return changed_rules(now, name);

@@ -53,7 +53,11 @@ expansion with_ports(const snapshot& from, expansion effective) {
   for (auto& [name, device] : effective.devices)
     for (auto& [option, value] : port_of(from, effective.project, device))
       if (!value.empty()) device.insert_or_assign(option, value);
-  if (auto rules = provider_rules::of(project_config(from, effective.project)); rules.any())
+  auto project = project_config(from, effective.project);
+  // An earlier release or a backup can have brought a soft limit into the project.
+  if (!get(project, "limits.memory").empty() && get(effective.config, "limits.memory.enforce") == "soft")
+    effective.config.erase("limits.memory.enforce");
+  if (auto rules = provider_rules::of(project); rules.any())
     for (auto& [name, device] : effective.devices)
       if (is_bridged_nic(device)) device = rules.imposed_on(std::move(device));
   return effective;

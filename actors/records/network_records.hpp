@@ -20,7 +20,7 @@ std::vector<managed_network> all_networks(const snapshot& from, const std::strin
 network_id network_of_nic(const snapshot& from, std::string_view project, const config_map& device);
 
 /// The NICs as they are on the host, with the options that their networks decide. Users and project rules see only what
-/// the devices themselves say.
+/// the devices themselves say. It also drops a soft memory limit that would lift the project's limits.memory.
 expansion with_ports(const snapshot& from, expansion effective);
 /// The options that the network of a NIC decides; empty: none.
 config_map port_of(const snapshot& from, std::string_view project, const config_map& device);

@@ -1,12 +1,19 @@
 #include "actors/records/project_sums.hpp"
 
 #include <algorithm>
+#include <cstdint>
 
 namespace troupe {
+namespace {
+
+// A sum that wrapped around would fit any limit.
+void add_saturating(uint64_t& sum, uint64_t more) { sum += std::min(more, UINT64_MAX - sum); }
+
+} // namespace
 
 project_use& project_use::operator+=(const project_use& other) {
-  for (auto& row : project_sums) this->*row.sum += other.*row.sum;
-  for (auto& [pool, bytes] : other.pools) pools[pool] += bytes;
+  for (auto& row : project_sums) add_saturating(this->*row.sum, other.*row.sum);
+  for (auto& [pool, bytes] : other.pools) add_saturating(pools[pool], bytes);
   return *this;
 }
 

@@ -3,6 +3,7 @@
 #include "actors/config/volume_content.hpp"
 #include "actors/operations/adapt_arguments.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/projects/lifted_limits.hpp"
 #include "actors/projects/project_limits.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
@@ -18,6 +19,11 @@ namespace {
 
 // As limits know it.
 std::string counted_as(const volume_place& where) { return '@' + where.pool + '/' + where.name; }
+
+outcome<project_use> use_of_new_size(const project_facts& in, std::string_view pool, const config_map& config) {
+  TRY(check_size_is_bounded(in, pool, get(config, "size")));
+  return use_of_volume(in, pool, config);
+}
 
 } // namespace
 
@@ -41,7 +47,7 @@ void add_volume_event(saga& plan, const volume_place& where, std::string_view ac
 outcome<void> claim_volume(saga& plan, const snapshot& records, const volume_place& where, std::string_view content,
                            const config_map& config, const volume_place* from) {
   auto in = find_project(records, where.project);
-  auto use = TRY(use_of_volume(in, where.pool, config));
+  auto use = TRY(use_of_new_size(in, where.pool, config));
   if (!is_disk(content)) TRY(check_sizes_enforced(records, in, where.pool));
   bool stays = from && from->project == where.project;
   auto was = counted_as(stays ? *from : where);
@@ -55,7 +61,7 @@ outcome<void> claim_volume(saga& plan, const snapshot& records, const volume_pla
   }
   also_admit(plan, [where, config, was, granted = plan.claim.value_or(project_use{})](const snapshot& now) {
     auto in_now = find_project(now, where.project);
-    return use_of_volume(in_now, where.pool, config).and_then([&](const project_use& use_now) {
+    return use_of_new_size(in_now, where.pool, config).and_then([&](const project_use& use_now) {
       return admit_use(now, in_now, was, use_now, granted);
     });
   });

@@ -171,7 +171,8 @@ outcome<plan_ptr> plan_of(const snapshot& records, const update_volume& request)
       if (is_true(get(before, key)) != is_true(get(config, key)) && !check_no_running_user(records, where))
         return fail(fault::in_use, "Cannot change " + key + " while running instances use the volume");
     auto had = get(before, "size"), size = get(config, "size");
-    bool grows = size.empty() || parse_size(size).value_or(0) > parse_size(had).value_or(0);
+    auto bytes = parse_size(size).value_or(0); // 0: unlimited
+    bool grows = bytes == 0 || bytes > parse_size(had).value_or(0);
     if (had != size && grows) TRY(claim_volume(*plan, records, where, content, config));
     if (had != size || driver_options(before) != driver_options(config))
       plan->before.push_back(limit_step(where, content, before, config));

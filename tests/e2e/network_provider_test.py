@@ -1,4 +1,4 @@
-"""Tenants on bridges: imposed rules, the targets of forwards, and isolated bridges."""
+"""Tenants on bridges: imposed rules, the targets of forwards, MAC addresses, and isolated bridges."""
 
 import re
 import unittest
@@ -104,6 +104,80 @@ class NamedTargets(NetworkTest):
         for action, status in (("freeze", "offline"), ("unfreeze", "online")):
             self.daemon.turn(action, web.name)
             await_status(status)
+
+
+class MacAddresses(NetworkTest):
+    KEY, MAC = "volatile.eth0.hwaddr", "00:16:3e:0a:0b:0c"
+
+    def setUp(self):
+        super().setUp()
+        self.alice, self.bob = self.tenant("alice"), self.tenant("bob")
+        self.web, self.own = self.daemon.name("web"), self.daemon.name("own")
+
+    def tenant(self, name):
+        config = {"features.images": "false", "restricted": "true", "restricted.snapshots": "allow"}
+        self.daemon.must("POST", "/1.0/projects", {"name": name, "storage": "default", "network": self.bridge, "config": config})
+        self.addCleanup(self.daemon.must, "DELETE", f"/1.0/projects/{name}?force=true")
+        return Project(self.daemon, name)
+
+    def mac(self, project, name):
+        return project.get(f"/1.0/instances/{name}")["config"][self.KEY]
+
+    def test_a_tenant_cannot_choose_the_address_of_another(self):
+        self.alice.troupe("create", "--empty", self.web, "-c", f"{self.KEY}={self.MAC}")
+        self.bob.troupe("launch", "busybox", self.own)
+        mine, lxc = self.mac(self.bob, self.own), restricted_client(self.daemon, self.outside, "bob")
+        for client, words in ((lxc, ("config", "set", self.own, f"{self.KEY}={self.MAC}")),
+                              (lxc, ("init", "--empty", "new", "-c", f"{self.KEY}={self.MAC.upper()}")),
+                              (self.bob.troupe, ("copy", self.own, "new", "-d", f"eth0,hwaddr={self.MAC}")),
+                              (self.bob.troupe, ("config", "set", self.own, f"{self.KEY}={self.MAC}"))):
+            self.assertIn("another project", client(*words, check=False).stderr, words)
+        for spelling in (self.MAC.replace(":", "-"), self.MAC.replace(":0", ":"), self.MAC[:-1] + "x"):
+            self.assertIn("must be unicast", lxc("config", "set", self.own, f"{self.KEY}={spelling}", check=False).stderr)
+        self.assertEqual(self.mac(self.bob, self.own), mine)
+
+        self.alice.troupe("create", "--empty", "standby", "-c", f"{self.KEY}={self.MAC}")
+        self.alice.troupe("move", "standby", "renamed")
+        self.assertEqual(self.mac(self.alice, "renamed"), self.MAC)
+
+    def test_the_address_is_owned_on_its_network_only(self):
+        self.create(names=["lan"], settings=["--type=macvlan", "parent=eth0"])
+        self.alice.troupe("create", "--empty", self.web, "-c", f"{self.KEY}={self.MAC}")
+        self.bob.troupe("create", "--empty", self.own, "--network", "lan", "-c", f"{self.KEY}={self.MAC}")
+        for project, words in ((self.bob, ("config", "device", "set", self.own, "eth0", f"network={self.bridge}")),
+                               (self.alice, ("profile", "device", "set", "default", "eth0", "network=lan")),
+                               (self.alice, ("config", "device", "add", self.web, "eth1", "nic", "network=lan", f"hwaddr={self.MAC}"))):
+            self.assertIn("another project", project.troupe(*words, check=False).stderr, words)
+        self.bob.troupe("delete", self.own)
+
+    def test_a_restore_gets_a_new_address_if_its_own_was_taken(self):
+        self.bob.troupe("create", "--empty", self.own, "-c", f"{self.KEY}={self.MAC}")
+        self.bob.troupe("create", "--empty", "trashed", "-c", f"{self.KEY}={self.MAC}")
+        self.bob.must("POST", f"/1.0/instances/{self.own}/snapshots", {"name": "old"})
+        self.bob.troupe("delete", "trashed", "--trash")
+        self.bob.troupe("config", "set", self.own, f"{self.KEY}=00:16:3e:00:00:01")
+        self.alice.troupe("create", "--empty", self.web, "-c", f"{self.KEY}={self.MAC}")
+        self.bob.must("PUT", f"/1.0/instances/{self.own}", {"restore": "old"})
+        self.bob.troupe("trash", "restore", "trashed")
+        self.bob.troupe("copy", self.own, "copied", "-c", f"{self.KEY}={self.MAC}")
+        self.assertNotIn(self.MAC, [self.mac(self.bob, name) for name in (self.own, "trashed", "copied")])
+        self.alice.troupe("move", self.web, "--target-project", "bob")
+        self.assertEqual(self.mac(self.bob, self.web), self.MAC)
+
+    def test_an_older_conflict_is_reported_and_only_one_instance_runs(self):
+        for project in (self.alice, self.bob):
+            project.troupe("project", "set", project.name, "restricted=false")
+        for project, name in ((self.alice, self.web), (self.bob, self.own)):
+            project.troupe("create", "busybox", name, "-c", f"{self.KEY}={self.MAC}")
+        self.bob.troupe("project", "set", "bob", "restricted=true")
+        warning = lambda: self.warnings().get("Project has settings that escape its rules")
+        self.assertIn(f"alice/{self.web}", eventually(warning, "the warning"))
+        self.alice.troupe("start", self.web)
+        self.assertIn("another project", self.bob.troupe("start", self.own, check=False).stderr)
+        self.bob.troupe("config", "set", self.own, "limits.cpu=1")
+        self.bob.troupe("config", "set", self.own, f"{self.KEY}=00:16:3e:00:00:01")
+        self.bob.troupe("start", self.own)
+        eventually(lambda: not warning(), "the end of the warning")
 
 
 class Isolation(NetworkTest):

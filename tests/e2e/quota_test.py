@@ -174,6 +174,75 @@ class OnBtrfs(Sized, DaemonTest):
         grow = lambda n: self.daemon.outcome("PATCH", f"/1.0/instances/{others[n]}{of}", {"devices": root("15MiB")})
         self.assertEqual(sum(status == 200 for status, _ in self.crowd(9, grow)), 2)
 
+    def project(self, word, *settings):
+        """Returns `troupe` for a new project, whose profile has a root disk of 20MiB."""
+        name = self.daemon.name(word)
+        self.daemon.troupe("project", "create", name, "features.images=false", *settings)
+        self.addCleanup(self.daemon.outcome, "DELETE", f"/1.0/projects/{name}?force=true")
+        troupe = lambda *words, **more: self.daemon.troupe("--project", name, *words, **more)
+        troupe("profile", "device", "add", "default", "root", "disk", "path=/", "pool=default", "size=20MiB")
+        return name, troupe
+
+    def refuses(self, client, *words, saying):
+        done = client(*words, check=False)
+        self.assertNotEqual(done.returncode, 0, words)
+        self.assertIn(saying, done.stderr)
+
+    def test_a_size_of_zero_does_not_lift_the_limit_of_a_project(self):
+        name, free, archive = self.daemon.name("bounded"), self.daemon.name("free"), self.daemon.home / "free.tar.gz"
+        project, troupe = self.project("zero", "limits.disk=50MiB")
+        lxc = lambda *words, **more: self.daemon.lxc("--project", project, *words, **more)
+        source, unlimited = self.project("unlimited")
+        troupe("launch", "busybox", name)
+        troupe("storage", "volume", "create", "default", "data", "size=5MiB")
+        unlimited("create", "--empty", free, "-d", "root,size=0")
+        unlimited("storage", "volume", "create", "default", "free", "size=0")
+        unlimited("export", free, archive)
+        for client, words in ((troupe, ("create", "--empty", "new", "-d", "root,size=0")),
+                              (lxc, ("config", "device", "override", name, "root", "size=00GiB")),
+                              (troupe, ("profile", "device", "set", "default", "root", "size=0B")),
+                              (troupe, ("import", archive)),
+                              (lxc, ("storage", "volume", "create", "default", "new", "size=0")),
+                              (troupe, ("storage", "volume", "set", "default", "data", "size=0")),
+                              (unlimited, ("copy", free, "new", "--target-project", project)),
+                              (unlimited, ("move", free, "--target-project", project)),
+                              (unlimited, ("storage", "volume", "copy", "default/free", "default/new", "--target-project", project)),
+                              (troupe, ("project", "set", source, "limits.disk.pool.default=1GiB"))):
+            self.refuses(client, *words, saying="above 0")
+        unlimited("delete", free)
+        self.refuses(troupe, "project", "set", source, "limits.disk=1GiB", saying='Storage volume "free"')
+        self.assertNotEqual(troupe("exec", name, "--", "dd", "if=/dev/urandom", "of=/f", "bs=1M", "count=40", "conv=fsync", check=False).returncode, 0)
+        self.assertEqual(self.daemon.get(f"/1.0/projects/{project}/state")["resources"]["disk"]["Usage"], 25 << 20)
+
+    def test_a_sum_does_not_wrap_around(self):
+        _, troupe = self.project("wrap", "limits.processes=100")
+        troupe("profile", "set", "default", "limits.processes=50")
+        for name in "ab":
+            troupe("create", "--empty", name)
+        self.refuses(troupe, "create", "--empty", "c", "-c", f"limits.processes={2**64 - 50}", saying="Reached the limit")
+        self.refuses(troupe, "profile", "set", "default", f"limits.processes={2**63}", saying="Reached the limit")
+
+    def test_a_soft_limit_does_not_lift_the_memory_of_a_project(self):
+        name, soft = self.daemon.name("soft"), "limits.memory.enforce=soft"
+        project, troupe = self.project("memory", "limits.memory=128MiB")
+        source, unlimited = self.project("overcommitted")
+        unlimited("create", "busybox", name, "-c", "limits.memory=64MiB", "-c", "limits.memory.swap=false", "-c", soft)
+        troupe("create", "--empty", "hard", "-c", "limits.memory=64MiB")
+        for words in (("config", "set", "hard", soft), ("profile", "set", "default", soft), ("project", "set", source, "limits.memory=1GiB"),
+                      ("create", "--empty", "new", "-c", "limits.memory=64MiB", "-c", soft)):
+            self.refuses(troupe, *words, saying="must be hard")
+
+        unlimited("copy", name, name, "--target-project", project)  # it keeps the key, like an instance of an earlier release
+        troupe("start", name)
+        allocate = lambda size: troupe("exec", name, "--", "dd", "if=/dev/zero", "of=/dev/null", f"bs={size}", "count=1", check=False).returncode == 0
+        self.assertEqual((allocate("20M"), allocate("200M")), (True, False))
+        troupe("config", "set", name, "limits.processes=100")
+        troupe("project", "set", project, "limits.instances=5")
+        warned = lambda: [one["last_message"] for one in self.daemon.get("/1.0/warnings?recursion=1") if project in one["entity_url"] and one["status"] == "new"]
+        self.assertIn(name, eventually(warned, "the warning")[0])
+        troupe("config", "unset", name, "limits.memory.enforce")
+        eventually(lambda: not warned(), "the end of the warning")
+
     def test_a_pool_has_a_limit_of_its_own_in_a_project(self):
         project, other = self.daemon.name("pools"), self.daemon.name("other")
         self.daemon.lxc("storage", "create", other, "btrfs", "size=256MiB")
