@@ -13,7 +13,8 @@ target_include_directories(troupe_net SYSTEM PRIVATE ${nftables_INCLUDE_DIRS})
 target_link_options(troupe_net INTERFACE -Wl,--export-dynamic-symbol=nftnl_set_nlmsg_parse) # see firewall/nft.cpp
 
 # The forwarder of proxy devices: a process of its own for each, small.
-troupe_helper(troupe-proxy proxy/main_troupe_proxy.cpp proxy/helper/*.cpp USES troupe_addresses)
+troupe_helper(troupe-proxy proxy/main_troupe_proxy.cpp proxy/helper/*.cpp USES troupe_addresses PkgConfig::nl)
+target_sources(troupe-proxy PRIVATE netlink.cpp sysctl.cpp)
 
 # The server of the network zones.
 troupe_helper(troupe-dns zones/main_troupe_dns.cpp zones/helper/*.cpp USES troupe_addresses PkgConfig::ldns)

@@ -74,6 +74,14 @@ unique_fd watch_signals() {
   return unique_fd{::signalfd(-1, &end, SFD_CLOEXEC | SFD_NONBLOCK)};
 }
 
+// With the PROXY header, a service trusts the forwarder's own address. Only root can use the clients' addresses.
+std::optional<client_addresses> open_client_addresses(bool has_header) {
+  if (has_header || ::geteuid() != 0) return std::nullopt;
+  auto opened = client_addresses::open();
+  if (!opened) give_up(opened.error().message);
+  return std::move(*opened);
+}
+
 } // namespace
 
 int main(int argc, char** argv) {
@@ -112,11 +120,14 @@ int main(int argc, char** argv) {
   instance = {};
   root.reset();
   drop_to(argv[8]);
+  const bool has_header = std::strcmp(argv[6], "header") == 0;
+  const bool to_first_nic = std::strcmp(argv[3], "application") == 0 && connect->host == "0.0.0.0";
+  auto clients = to_first_nic ? open_client_addresses(has_header) : std::nullopt;
   if (::write(ready, "\n", 1) != 1) return 1;
   ::alarm(0);
   ::close(ready);
-  forwarder all{std::move(*listeners), *connect, std::strcmp(argv[6], "header") == 0, is_guest_path};
-  if (std::strcmp(argv[3], "application") == 0 && connect->host == "0.0.0.0") all.connect_to_first_nic();
+  forwarder all{std::move(*listeners), *connect, has_header, is_guest_path};
+  if (to_first_nic) all.connect_to_first_nic(std::move(clients));
   all.run(alive.get(), signals.get());
   return 0;
 }

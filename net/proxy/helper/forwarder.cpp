@@ -110,17 +110,18 @@ std::string header_of(int client) {
   return "PROXY " + address_words(from, to) + "\r\n";
 }
 
-/// The IPv4 address of the NIC whose name sorts first. Empty: there is none.
-std::string address_of_first_nic() {
+/// Of the NICs with an IPv4 address, the one whose name sorts first.
+std::optional<guest_nic> first_nic() {
   std::vector<ifreq> all(64);
   ifconf list{static_cast<int>(all.size() * sizeof(ifreq)), {reinterpret_cast<char*>(all.data())}};
   const unique_fd any{::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)};
   all.resize(::ioctl(any.get(), SIOCGIFCONF, &list) == 0 ? static_cast<size_t>(list.ifc_len) / sizeof(ifreq) : 0);
   auto name = [](const ifreq& nic) { return std::string_view{nic.ifr_name}; };
   std::erase_if(all, [&](const ifreq& nic) { return name(nic) == "lo"; });
-  return all.empty()
-             ? ""
-             : ::inet_ntoa(std::bit_cast<sockaddr_in>(std::ranges::min_element(all, {}, name)->ifr_addr).sin_addr);
+  if (all.empty()) return std::nullopt;
+  const auto& first = *std::ranges::min_element(all, {}, name);
+  const auto address = parse_ip(::inet_ntoa(std::bit_cast<sockaddr_in>(first.ifr_addr).sin_addr));
+  return guest_nic{::if_nametoindex(first.ifr_name), address.value_or(cidr{})};
 }
 
 } // namespace
@@ -128,6 +129,7 @@ std::string address_of_first_nic() {
 struct forwarder::stream {
   uint64_t tag = 0;
   unique_fd client, server;
+  std::shared_ptr<const void> reply_route;
   bool connecting = true, datagrams = false; // towards the server
   bool client_watched = true, server_watched = true;
   flow up, down; // towards the server, towards the client
@@ -137,6 +139,7 @@ struct forwarder::stream {
 struct forwarder::session {
   uint64_t tag = 0;
   unique_fd server;
+  std::shared_ptr<const void> reply_route;
   listener* from = nullptr;
   std::string key;
   socket_address client;
@@ -180,9 +183,12 @@ void forwarder::pause_listeners(bool pause) {
     watch(listeners_[i].socket.get(), pause ? 0u : uint32_t{EPOLLIN}, i, false);
 }
 
-unique_fd forwarder::connect_to(size_t index) {
+unique_fd forwarder::connect_to(size_t index, const sockaddr_storage& client,
+                                std::shared_ptr<const void>& reply_route) {
   auto target = to_;
-  if (to_first_nic_ && (target.host = address_of_first_nic()).empty()) return {};
+  const auto nic = to_first_nic_ ? first_nic() : std::nullopt;
+  if (to_first_nic_ && !nic) return {};
+  if (nic) target.host = ip_text(nic->address);
   unique_fd file;
   if (is_guest_path_) { // connect would follow the guest's links through /proc, with the host's privileges
     file = open_without_magic_links(to_.host.c_str(), O_PATH);
@@ -192,19 +198,26 @@ unique_fd forwarder::connect_to(size_t index) {
   auto address = to_socket_address(target, index);
   int type = (takes_datagrams() ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC | SOCK_NONBLOCK;
   unique_fd socket{::socket(address.get()->sa_family, type, 0)};
-  if (socket && ::connect(socket.get(), address.get(), address.size) < 0 && errno != EINPROGRESS) return {};
-  return socket;
+  const auto shown = client_addresses_ ? shown_address_of(client) : std::nullopt;
+  if (!socket || (shown && !client_addresses_->bind_as(socket.get(), *shown, *nic))) return {};
+  if (::connect(socket.get(), address.get(), address.size) < 0 && errno != EINPROGRESS) return {};
+  if (!shown || !takes_datagrams()) return socket;
+  reply_route = client_addresses_->route_replies(socket.get());
+  return reply_route ? std::move(socket) : unique_fd{};
 }
 
 void forwarder::accept_stream(listener& from) {
-  unique_fd client{::accept4(from.socket.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK)};
+  sockaddr_storage peer{};
+  socklen_t size = sizeof peer;
+  unique_fd client{
+      ::accept4(from.socket.get(), reinterpret_cast<sockaddr*>(&peer), &size, SOCK_CLOEXEC | SOCK_NONBLOCK)};
   if (!client) {
     if (errno == EMFILE || errno == ENFILE) pause_listeners(true);
     return;
   }
   if (streams_.size() >= streams_max) make_room();
   auto it = std::make_unique<stream>();
-  it->server = connect_to(from.index);
+  it->server = connect_to(from.index, peer, it->reply_route);
   if (!it->server) return;
   it->datagrams = takes_datagrams();
   if (it->datagrams) it->down.size = datagram_bytes;
@@ -270,7 +283,7 @@ void forwarder::accept_datagrams(listener& from) {
   auto at = clients_.find(key);
   if (at == clients_.end()) {
     auto it = std::make_unique<session>();
-    if (sessions_.size() < sessions_max) it->server = connect_to(from.index);
+    if (sessions_.size() < sessions_max) it->server = connect_to(from.index, client.storage, it->reply_route);
     if (!it->server) return;
     it->tag = next_;
     next_ += 2;

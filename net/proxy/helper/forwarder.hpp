@@ -2,6 +2,7 @@
 
 #include "messages/error.hpp"
 #include "messages/unique_fd.hpp"
+#include "net/proxy/helper/client_addresses.hpp"
 #include "net/proxy_address.hpp"
 
 #include <array>
@@ -9,6 +10,7 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <sys/socket.h>
 #include <vector>
@@ -41,12 +43,17 @@ public:
   void run(int leader, int signals);
 
   /// Instead of the target's address. Many images trust a connection from the loopback address.
-  void connect_to_first_nic() { to_first_nic_ = true; }
+  /// With `clients`, the connection comes from the client's address instead of the NIC's own.
+  void connect_to_first_nic(std::optional<client_addresses> clients) {
+    to_first_nic_ = true;
+    client_addresses_ = std::move(clients);
+  }
 
 private:
   bool to_first_nic_ = false;
-  struct stream;  // two sockets and what is on its way between them
-  struct session; // of datagrams: one client's socket on the other side
+  std::optional<client_addresses> client_addresses_; // it outlives the streams and sessions
+  struct stream;                                     // two sockets and what is on its way between them
+  struct session;                                    // of datagrams: one client's socket on the other side
   using clock = std::chrono::steady_clock;
 
   void accept_stream(listener& from);
@@ -61,7 +68,8 @@ private:
   void watch_if_needed(int fd, uint32_t events, uint64_t tag, bool& watched);
   void pause_listeners(bool pause);
   int expire();
-  unique_fd connect_to(size_t index);
+  /// `reply_route` is to be kept as long as the socket.
+  unique_fd connect_to(size_t index, const sockaddr_storage& client, std::shared_ptr<const void>& reply_route);
   bool takes_datagrams() const { return to_.what == proxy_address::kind::udp; }
 
   std::vector<listener> listeners_;
