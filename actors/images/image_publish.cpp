@@ -9,6 +9,7 @@
 #include "actors/records/names.hpp"
 #include "actors/storage/disk_room.hpp"
 #include "actors/storage/pools.hpp"
+#include "actors/storage/writable_disks.hpp"
 #include "backends/image/archives.hpp"
 #include "backends/image/bounded_yaml.hpp"
 #include "backends/image/image_files.hpp"
@@ -31,6 +32,7 @@ namespace {
 struct origin {
   std::string pool, volume, architecture;
   bool machine = false;
+  expansion settings = {}; // of the instance as it is now
 };
 
 outcome<origin> origin_of(const snapshot& records, const publish_image& request) {
@@ -44,6 +46,7 @@ outcome<origin> origin_of(const snapshot& records, const publish_image& request)
     return origin{text(s.getPool()), volume_word(s.getType(), instance_key(request.project, request.instance)),
                   text(s.getArchitecture()), s.getType() == schema::InstanceType::VIRTUAL_MACHINE};
   });
+  found.settings = spec->read([&](schema::InstanceSpec::Reader s) { return expand(records, s); });
   if (!request.snapshot.empty()) {
     auto taken = load<schema::SnapshotSpec>(records, table::snapshots, in_project(key, request.snapshot));
     if (!taken) return fail(fault::not_found, "Snapshot not found");
@@ -199,6 +202,7 @@ outcome<std::shared_ptr<saga>> plan_publish(services& with, const publish_image&
   plan->before = {{"volume.copy", {{"pool", from->pool}, {"from", from->volume}, {"volume", copy}}},
                   {"image.store", {}}};
   plan->after = {{"volume.destroy", {{"pool", from->pool}, {"volume", copy}}}};
+  note_omitted_disks(*plan, from->settings, "image");
 
   into.head = request.head;
   into.asked = request.project;

@@ -1,3 +1,4 @@
+#include "actors/config/application.hpp"
 #include "actors/config/instance_nics.hpp"
 #include "actors/instances/conditions.hpp"
 #include "actors/instances/guest.hpp"
@@ -23,8 +24,10 @@
 #include "actors/projects/project_claims.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
+#include "actors/storage/writable_disks.hpp"
 #include "messages/config_key.hpp"
 #include "messages/move_guard.capnp.h"
+#include "messages/try.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <capnp/any.h>
@@ -198,10 +201,28 @@ reply_promise<session_reply> exec(const instance_ptr& me, const run_exec& reques
   return promise;
 }
 
+// After a refresh, lxc gives the copy the devices of its request. The new snapshots have those of the original.
+outcome<std::shared_ptr<saga>> plan_guarded_refresh(const instance_data& me,
+                                                    const envelope<schema::CreateInstance>& request) {
+  auto plan = TRY(plan_refresh(me, request));
+  const auto records = me.with.db.read();
+  return request.body.read([&](schema::CreateInstance::Reader post) -> outcome<std::shared_ptr<saga>> {
+    const auto from = TRY(find_original(records, *request.head, post.getSource()));
+    const auto project = post.getSource().getProject().size() > 0 ? text(post.getSource().getProject()) : me.project;
+    const auto settings = expand(records, project, from.profiles, from.config, from.devices);
+    for (const auto& [name, disk] : to_map(post.getDevices()))
+      if (is_application(settings.config) && writes_to_data_of(records, settings, me.project, disk))
+        return fail(fault::in_use, "The copy would write to the original's data on the disk \"" + name +
+                                       "\"; give it another source, or use --device " + name + ",readonly=true");
+    guard_original_data(*plan, records, settings);
+    return plan;
+  });
+}
+
 // A copy or a transfer that refreshes what is there.
 outcome<std::shared_ptr<saga>> plan_again(const instance_data& me, const envelope<schema::CreateInstance>& request) {
   bool comes = request.body.read([](auto post) { return view(post.getSource().getType()) == "migration"; });
-  return comes ? plan_receive_again(me, request) : plan_refresh(me, request);
+  return comes ? plan_receive_again(me, request) : plan_guarded_refresh(me, request);
 }
 
 outcome<std::shared_ptr<saga>> plan_guarded_delete(const instance_ptr& me, const delete_instance& request,

@@ -10,9 +10,11 @@
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/storage/backup_index.hpp"
+#include "actors/storage/writable_disks.hpp"
 #include "backends/image/archives.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -103,6 +105,8 @@ outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelo
                                       {"expires_at", std::to_string(post.getExpiresAt())},
                                       {"instance_only", alone ? "true" : "false"},
                                       {"optimized", post.getOptimizedStorage() ? "true" : "false"}}));
+      if (auto omitted = note_omitted_disks(*plan, expand(records, is), "archive"); !omitted.empty())
+        plan->before.back().args["omitted_disks"] = joined(omitted, ", ");
       plan->commit.conditions.push_back(absent(backups_table, key));
       plan->commit.events.push_back(
           lifecycle_event(*request.head, "instance", me.name, "instance-backup-created", backup_url_of(me, name)));

@@ -25,6 +25,7 @@
 #include "actors/resources/secrets.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_options.hpp"
+#include "actors/storage/writable_disks.hpp"
 #include "backends/instance/qemu/guest_hardware.hpp"
 #include "messages/json_text.hpp"
 #include "messages/rights.hpp"
@@ -41,6 +42,7 @@ struct beginning {
   chosen_image image;
   std::string architecture;
   std::optional<original> from;               // what it is a copy of
+  expansion original_settings;                // of `from`, with its profiles
   std::string base_image;                     // that it was made from at first
   bool comes = false, with_snapshots = false; // from another server
   bool live = false, stateful = false;        // running, or with the state that it was stopped in
@@ -159,8 +161,9 @@ outcome<beginning> find_beginning(const snapshot& records, const header& head, s
     wanted.carried_over = true;
     if (!post.hasProfiles()) wanted.profiles = from->profiles;
     inherit_settings(wanted, *from);
-    out.volumes.copy_from(records, source.getProject().size() > 0 ? text(source.getProject()) : head.project, *from,
-                          wanted);
+    const auto project = source.getProject().size() > 0 ? text(source.getProject()) : head.project;
+    out.volumes.copy_from(records, project, *from, wanted);
+    out.original_settings = expand(records, project, from->profiles, from->config, from->devices);
     for (auto& each : from->snapshots) each = out.volumes.with_copies(each);
     out.base_image = from->base_image;
     out.from = std::move(*from);
@@ -317,6 +320,7 @@ outcome<std::shared_ptr<saga>> make_saga(const envelope<schema::CreateInstance>&
     copy_declared_secrets(plan->commit, it.records,
                           request.body.read([](auto post) { return text(post.getSource().getProject()); }),
                           whom.project);
+  if (from.from) guard_original_data(*plan, it.records, from.original_settings);
   it.bind(*plan);
   TRY(from.volumes.create_in(*plan, it));
   return plan;

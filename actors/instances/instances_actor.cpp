@@ -21,10 +21,14 @@
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/project_claims.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/members.hpp"
+#include "actors/records/mention_index.hpp"
 #include "actors/records/names.hpp"
+#include "actors/storage/writable_disks.hpp"
 #include "backends/instance/machine_states.hpp"
 #include "messages/api_errors.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 #include "runtime/host_events.hpp"
 
@@ -325,6 +329,23 @@ reply to_performer(const instances_ptr& all, const Step& step) {
   return hand_over(all->self, activate(all, project, name), step);
 }
 
+// An archive may be imported beside its instance, which still has its UUID or was created again under its name.
+outcome<std::shared_ptr<saga>> plan_guarded_import(const services& with, const import_backup& request) {
+  auto plan = TRY(plan_import(with, request, new_id()));
+  if (!request.file) return plan; // a recovery is no copy, and the restore of a backup job settles its disks itself
+  const auto records = with.db.read();
+  const auto uuid = config_in(request.index->what.instance)["volatile.uuid"];
+  auto keys =
+      uuid.empty() ? std::vector<std::string>{} : candidate_keys(records, table::instances, identifier_mention(uuid));
+  keys.push_back(in_project(request.head->project, request.index->name));
+  for (const auto& key : keys)
+    if (auto original = load<schema::InstanceSpec>(records, table::instances, key)) {
+      guard_original_data(*plan, records, original->read([&](auto s) { return expand(records, s); }));
+      break;
+    }
+  return plan;
+}
+
 } // namespace
 
 caf::behavior instances(caf::event_based_actor* self, services& with) {
@@ -345,7 +366,7 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
   });
   return handlers{
       [all](const envelope<schema::CreateInstance>& request) { return create_with_volumes(all, request); },
-      [all](const import_backup& request) { return create(all, plan_import(all->with, request, new_id())); },
+      [all](const import_backup& request) { return create(all, plan_guarded_import(all->with, request)); },
       [all](const envelope<schema::InstanceArrival>& request) { return create(all, plan_arrival(all->with, request)); },
       [all](const envelope<schema::InstanceTakeover>& request) {
         return create(all, plan_takeover(all->with, request));

@@ -3,6 +3,7 @@
 #include "cli/base/arriving_file.hpp"
 #include "cli/base/interrupt.hpp"
 #include "cli/base/progress.hpp"
+#include "cli/tasks/task.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
@@ -42,7 +43,9 @@ outcome<void> download_to(const remote& on, http_call call, const std::string& p
   if (!done && written && done.error().code != fault::cancelled && !operation.empty())
     TRY(on.at.until(stop).finish({{"operation", operation}}));
   TRY(done);
-  return file ? file->keep(target.filename()).and_then([&] { return sync_folder(target.parent_path()); }) : done;
+  if (file) TRY(file->keep(target.filename()).and_then([&] { return sync_folder(target.parent_path()); }));
+  if (!operation.empty()) print_notices(TRY(on.at.until(stop).get(operation)));
+  return {};
 }
 
 } // namespace troupe

@@ -3,6 +3,7 @@
 #include "cli/jobs/commands.hpp"
 #include "cli/jobs/download.hpp"
 #include "cli/resources/kinds.hpp"
+#include "cli/tasks/task.hpp"
 #include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "runtime/base/io.hpp"
@@ -52,7 +53,7 @@ outcome<void> upload_archive(const remote& on, const std::string& collection, co
                  [&](uint64_t sent, uint64_t total) { shown.amount(sent, total); }};
   auto daemon = on.at.until(stop);
   auto begun = TRY(daemon.request(post));
-  return text_of(begun, "type") == "async" ? daemon.finish(begun).map([](auto&&) {}) : outcome<void>{};
+  return text_of(begun, "type") == "async" ? daemon.finish(begun).map(print_notices) : outcome<void>{};
 }
 
 } // namespace

@@ -3,12 +3,14 @@
 #include "cli/base/interrupt.hpp"
 #include "cli/base/progress.hpp"
 #include "cli/http/event_stream.hpp"
+#include "cli/list/text.hpp"
 #include "cli/tasks/operation_text.hpp"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <chrono>
+#include <iostream>
 #include <unistd.h>
 
 namespace troupe {
@@ -138,10 +140,20 @@ outcome<json> task::result_of(outcome<json> operation) {
   if (!operation->is_object()) return fail(fault::backend_failed, "The server's operation is not a JSON object");
   answer_ = *operation;
   auto code = operation->value("status_code", 0);
-  if (code < 400) return operation;
+  if (code < 400) {
+    print_notices(*operation);
+    return operation;
+  }
   auto why = operation->value("err", "");
   return fail(fault_of_status(code),
               why.empty() ? "The operation ended as " + operation->value("status", "failed") : why);
+}
+
+void print_notices(const json& operation) {
+  const auto notices = "/metadata/notices"_json_pointer;
+  if (!operation.contains(notices)) return;
+  for (const auto& one : operation.at(notices))
+    if (one.is_string()) std::cerr << "Note: " << printable(one.get<std::string>()) << '\n';
 }
 
 outcome<json> do_task(const remote& on, const interrupt& stop, const std::string& subject, const std::string& method,

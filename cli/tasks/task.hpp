@@ -41,6 +41,9 @@ private:
   nlohmann::json answer_;
 };
 
+/// Prints what the server says that a finished operation has left out or changed on its own.
+void print_notices(const nlohmann::json& operation);
+
 /// Begins and finishes.
 outcome<nlohmann::json> do_task(const remote& on, const interrupt& stop, const std::string& subject,
                                 const std::string& method, const std::string& target, const nlohmann::json& body,

@@ -3,13 +3,15 @@
 import contextlib
 import os
 import signal
+import socket
 import subprocess
+import sys
 import unittest
 import urllib.request
 
 from identities import free_port
 from oci_registry import SERVE, RegistryTest, layer, symlink
-from troupe_e2e import BIN, eventually, run
+from troupe_e2e import COMMAND_SECONDS, BIN, eventually, run
 
 
 class Applications(RegistryTest):
@@ -68,6 +70,60 @@ class Applications(RegistryTest):
             (running,) = [each for each in (first, second) if self.daemon.status(each) == "Running"]
             troupe("stop", "-f", running)
             self.assertIn("exclusive volume", self.refusal("start", first, second))
+
+    def test_no_copy_writes_to_the_originals_directory_or_shared_volume(self):
+        troupe, lxc, directory, archive = self.daemon.troupe, self.daemon.lxc, self.daemon.home / "live", self.daemon.home / "live.tar.gz"
+        directory.mkdir()
+        name = self.launch("live", self.plain)
+        troupe("storage", "volume", "create", "default", "common")
+        troupe("config", "device", "add", name, "data", "disk", f"source={directory}", "path=/data", "shift=true")
+        troupe("config", "device", "add", name, "common", "disk", "pool=default", "source=common", "path=/common")
+        troupe("snapshot", name, "then")
+        troupe("export", name, archive)
+        copy = self.daemon.name("trial")
+
+        def write():
+            troupe("start", copy)
+            self.sh(copy, "touch /data/copy /common/copy || true")
+            self.daemon.delete(copy)
+            return self.sh(name, "find /data /common -name copy")
+        for words in (("copy", f"{name}/then"), ("import", archive)):
+            self.assertRegex(troupe(*words, copy).stderr, f"read-only.*: common \\(volume common\\), data \\({directory}\\)")
+            self.assertEqual(write(), "", words)
+        lxc("copy", name, copy)
+        self.assertIn("would write to the original's data", lxc("copy", name, copy, "--refresh", check=False).stderr)
+        troupe("snapshot", name, "later")
+        troupe("copy", name, copy, "--refresh")
+        for snapshot in ("then", "later"):
+            troupe("restore", copy, snapshot)
+            self.assertEqual(self.instance(copy)["devices"]["data"]["readonly"], "true")
+        self.assertEqual(write(), "")
+        troupe("copy", name, copy, "--device", "data,readonly=false")
+        self.assertEqual(write(), "/data/copy")
+        self.daemon.delete(name)
+        self.assertEqual(troupe("import", archive, copy).stderr, "")
+        self.assertNotIn("readonly", self.instance(copy)["devices"]["data"])
+        self.daemon.delete(copy)
+
+    def test_the_copy_of_a_system_container_shares_its_directory_and_says_so(self):
+        name, copy, troupe = self.daemon.name("system"), self.daemon.name("sharing"), self.daemon.troupe
+        troupe("create", "--empty", name)
+        self.addCleanup(self.daemon.delete, name)
+        troupe("config", "device", "add", name, "data", "disk", f"source={self.daemon.home}", "path=/data")
+        self.assertIn("both write to these disks: data", troupe("copy", name, copy).stderr)
+        self.addCleanup(self.daemon.delete, copy)
+        self.assertEqual(self.instance(copy)["devices"], self.instance(name)["devices"])
+
+    def test_an_export_and_an_image_name_the_data_that_they_lack(self):
+        name, troupe = self.launch("lacking", self.with_volume), self.daemon.troupe
+        troupe("stop", name)
+        volume = self.instance(name)["devices"]["volume-var-run-data"]["source"]
+        for words in (("export", name, self.daemon.home / "lacking.tar.gz"), ("publish", name)):
+            self.assertRegex(troupe(*words).stderr, f"lacks the application's data.*volume {volume}")
+        plan = self.daemon.request("POST", f"/1.0/instances/{name}/backups?plan=true", {})[1]["metadata"]
+        self.assertIn("volume-var-run-data", [step["args"].get("omitted_disks") for step in plan["steps"]])
+        stored = self.daemon.request("POST", f"/1.0/instances/{name}/backups", {})[1]["operation"]
+        self.assertEqual(self.daemon.get(stored + "/wait")["metadata"]["omitted_disks"], ["volume-var-run-data"])
 
     def test_a_link_in_a_volume_is_not_taken_for_an_interrupted_copy(self):
         name = self.launch("link", self.with_volume)
@@ -162,6 +218,28 @@ class Applications(RegistryTest):
         self.daemon.start()
         self.daemon.lxc("config", "device", "remove", name, "web")
         self.assertIsNone(seen_peer())
+
+    def test_a_published_port_shows_the_clients_address(self):
+        files = layer({"www/cgi-bin/peer": '#!/bin/sh\nprintf "\\r\\n$REMOTE_ADDR"\n'})
+        name, port = self.launch("shown", self.registry.push("shown", files, script=f"httpd -h /www -p 0.0.0.0:80; echo up; {SERVE}")), free_port()
+        host = self.daemon.get(f"/1.0/networks/{self.daemon.bridge}")["config"]["ipv4.address"].split("/")[0]
+        for protocol in ("tcp", "udp"):
+            self.daemon.troupe("config", "device", "add", name, protocol, "proxy", f"listen={protocol}:{host}:{port}", f"connect={protocol}:0.0.0.0:80")
+        self.await_output(name, "up")
+        own = self.daemon.address(name)
+        for place in (f"{host}:{port}", own):  # the direct way from the same address still works
+            with urllib.request.urlopen(f"http://{place}/cgi-bin/peer", timeout=COMMAND_SECONDS) as reply:
+                self.assertEqual(reply.read().decode().strip(), host)
+        echo = "import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('', 80)); print(flush=True); peer = s.recvfrom(9)[1]; s.sendto(peer[0].encode(), peer)"
+        inside = ("nsenter", "-n", "-t", str(self.daemon.get(f"/1.0/instances/{name}/state")["pid"]))
+        with subprocess.Popen([*inside, sys.executable, "-c", echo], stdout=subprocess.PIPE) as server, socket.socket(type=socket.SOCK_DGRAM) as client:
+            server.stdout.readline()
+            client.settimeout(COMMAND_SECONDS)
+            client.connect((host, port))
+            client.send(b"who")
+            self.assertEqual(client.recv(99).decode(), host)
+        self.daemon.troupe("config", "device", "remove", name, "udp")
+        eventually(lambda: "udp" not in run(*inside, "ip", "rule").stdout, "the end of the session's rule")
 
     def test_an_acl_applies_from_its_first_packet(self):
         troupe, acl = self.daemon.troupe, self.daemon.name("only80")

@@ -42,6 +42,10 @@ export function snapshotting(
   });
 }
 
+/** The sentence about what an archive lacks, with a space before it. */
+export const omittedData = (thing: Thing): string =>
+  thing.noun === "instance" ? " The archive lacks the data in attached volumes and host directories." : "";
+
 export function backingUp(thing: Thing, name: string, alone: boolean, expires?: string): Change {
   const body = { name, [`${thing.noun}_only`]: alone, ...(expires && { expires_at: expires }) };
   return changeOf(thing, {
@@ -49,7 +53,7 @@ export function backingUp(thing: Thing, name: string, alone: boolean, expires?: 
     method: "POST",
     below: "/backups",
     body,
-    outcome: `Packs ${thing.name}${alone ? "" : " and its snapshots"} into an archive on the server. ${thing.name} does not change.`,
+    outcome: `Packs ${thing.name}${alone ? "" : " and its snapshots"} into an archive on the server. ${thing.name} does not change.${omittedData(thing)}`,
     call: ["backup", body],
   });
 }

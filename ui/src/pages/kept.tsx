@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import { Archive, Camera, Download, History, Pencil, Trash2 } from "lucide-preact";
 import type { Kept } from "../api/types";
-import { backingUp, type KeptKind, keptDeletion, keptRenaming, snapshotting } from "../changes/kept";
+import { backingUp, type KeptKind, keptDeletion, keptRenaming, omittedData, snapshotting } from "../changes/kept";
 import { type Thing, urlOf } from "../changes/things";
 import { about, useLive } from "../live/query";
 import { propose, ReviewDialog } from "../review/review";
@@ -73,7 +73,7 @@ export function exportAction(thing: Thing): Action {
   const run = () => {
     const name = `export-${new Date().toISOString().replace(/\D/g, "").slice(0, 14)}`;
     const backup = backingUp(thing, name, false, new Date(Date.now() + 86_400_000).toISOString());
-    const outcome = `Packs ${thing.name} and its snapshots into one file, and downloads it. The server deletes its copy after a day.`;
+    const outcome = `Packs ${thing.name} and its snapshots into one file, and downloads it. The server deletes its copy after a day.${omittedData(thing)}`;
     propose("Export", [[{ ...backup, title: `Export ${thing.name}`, outcome }]], {
       onDone: () => saveArchive(thing, name),
     });

@@ -1,0 +1,100 @@
+#include "actors/storage/writable_disks.hpp"
+
+#include "actors/config/application.hpp"
+#include "actors/records/instance_records.hpp"
+#include "actors/records/volume_records.hpp"
+#include "messages/config_key.hpp"
+#include "messages/json_text.hpp"
+#include "runtime/base/text.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+namespace troupe {
+namespace {
+
+std::vector<std::string> device_names(const device_map& disks) {
+  std::vector<std::string> out;
+  for (const auto& [name, _] : disks) out.push_back(name);
+  return out;
+}
+
+/// "mount-data (/srv/data), volume-db (volume db-data)"
+std::string disks_with_sources(const device_map& disks) {
+  std::vector<std::string> out;
+  for (const auto& [name, disk] : disks)
+    out.push_back(name + (is_custom_disk(disk) ? " (volume " : " (") + disk.at("source") + ')');
+  return joined(out, ", ");
+}
+
+void add_disk_notice(saga& plan, const char* key, const device_map& disks, const std::string& sentence) {
+  if (disks.empty()) return;
+  auto metadata = parse_json(plan.metadata.empty() ? "{}" : plan.metadata);
+  metadata[key] = device_names(disks);
+  metadata["notices"].push_back(sentence + ": " + disks_with_sources(disks));
+  plan.metadata = dump_json(metadata);
+}
+
+/// Returns the disks of the written instance or snapshot that lead to the original's data, also those of profiles.
+template <class Schema>
+device_map guard_written_record(write& written, const snapshot& records, const expansion& original) {
+  const auto record = message<Schema>::from_bytes(*written.value);
+  const auto project = written.key.substr(0, written.key.find('/'));
+  auto own = record.read([](auto s) { return to_map(s.getDevices()); });
+  auto shared =
+      expand(records, project, record.read([](auto s) { return to_vector(s.getProfiles()); }), {}, own).devices;
+  std::erase_if(shared, [&](const auto& one) { return !writes_to_data_of(records, original, project, one.second); });
+  if (shared.empty() || !is_application(original.config)) return shared;
+  for (const auto& [name, disk] : shared) (own[name] = disk)["readonly"] = "true";
+  written = put(written.where, written.key,
+                changed(record, [&](typename Schema::Builder s) { fill(s.initDevices(count(own)), own); }));
+  return shared;
+}
+
+} // namespace
+
+bool is_writable_data_disk(const config_map& device) {
+  if (get(device, "type") != "disk" || is_true(get(device, "readonly"))) return false;
+  const auto source = get(device, "source");
+  const bool holds_no_data =
+      source.ends_with(".sock") || matches_key("/etc/localtime /etc/timezone /proc /proc/* /sys /sys/*", source);
+  return is_custom_disk(device) || source.starts_with("ceph") || (source.starts_with('/') && !holds_no_data);
+}
+
+bool writes_to_data_of(const snapshot& records, const expansion& original, const std::string& project,
+                       const config_map& disk) {
+  if (!is_writable_data_disk(disk) || is_true(get(disk, "exclusive"))) return false;
+  return std::ranges::any_of(original.devices, [&](const auto& device) {
+    const auto& own = device.second;
+    if (!is_writable_data_disk(own) || get(own, "source") != get(disk, "source") ||
+        (disk.contains("readonly") && !own.contains("readonly")))
+      return false;
+    return !is_custom_disk(own) || is_disk_of(records, project, disk, volume_of_disk(records, original.project, own));
+  });
+}
+
+void guard_original_data(saga& plan, const snapshot& records, const expansion& original) {
+  device_map shared;
+  for (auto& one : plan.commit.writes) {
+    if (one.value && one.where == table::instances)
+      shared = guard_written_record<schema::InstanceSpec>(one, records, original);
+    if (one.value && one.where == table::snapshots) guard_written_record<schema::SnapshotSpec>(one, records, original);
+  }
+  if (!is_application(original.config))
+    return add_disk_notice(plan, "shared_disks", shared, "The copy and its original both write to these disks");
+  add_disk_notice(plan, "read_only_disks", shared,
+                  "These disks of the copy are read-only, because they hold the original's data. Give them another "
+                  "source, or set readonly=false");
+}
+
+std::vector<std::string> note_omitted_disks(saga& plan, const expansion& instance, const std::string& what) {
+  if (!is_application(instance.config)) return {};
+  auto omitted = instance.devices;
+  std::erase_if(omitted, [](const auto& one) { return !is_writable_data_disk(one.second); });
+  add_disk_notice(plan, "omitted_disks", omitted,
+                  "The " + what + " lacks the application's data on these disks. Save a volume with `troupe storage " +
+                      "volume export`, or with a backup job");
+  return device_names(omitted);
+}
+
+} // namespace troupe

@@ -1,0 +1,26 @@
+#pragma once
+
+#include "actors/operations/saga.hpp"
+#include "actors/records/records.hpp"
+
+// The data that an instance keeps outside of its root disk. The functions that take a saga report what they found in
+// its metadata: the devices under a key of their own, and a sentence for people in the list "notices".
+namespace troupe {
+
+/// Whether the device is a writable disk on a custom volume, a path of the host or a Ceph source.
+bool is_writable_data_disk(const config_map& device);
+
+/// Whether a disk of an instance in `project` writes where `original` does. Exclusive volumes have their own guard at
+/// the start, and a disk counts as shared on purpose if it adds `readonly=false` to the original's.
+bool writes_to_data_of(const snapshot& records, const expansion& original, const std::string& project,
+                       const config_map& disk);
+
+/// For a saga that commits a copy of `original`. The copy of an application and its snapshots get such disks read-only
+/// ("read_only_disks"). Other instances share them, as in LXD ("shared_disks").
+void guard_original_data(saga& plan, const snapshot& records, const expansion& original);
+
+/// For a saga that packs only the root disk into `what`. Names the data of an application that is left out
+/// ("omitted_disks"), and returns those devices.
+std::vector<std::string> note_omitted_disks(saga& plan, const expansion& instance, const std::string& what);
+
+} // namespace troupe
