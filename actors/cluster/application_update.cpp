@@ -165,8 +165,9 @@ private:
       put.setRestore(plan_.snapshot);
       put.setRestoreDiskVolumesMode("all-exclusive");
     });
-    return when_not_busy([&] {
-      return change_state("stop", true).and_then([&] { return request<schema::UpdateInstance>({restore, keeping}); });
+    return when_not_busy([&]() -> outcome<void> {
+      if (!change_state("stop")) TRY(change_state("stop", true));
+      return request<schema::UpdateInstance>({restore, keeping});
     });
   }
 
