@@ -55,6 +55,16 @@ stack_volume declare_volume(stack_draft& stack, const section& volume) {
   return {name};
 }
 
+/// `mode` is the key `recursive` of a bind mount.
+bool has_mounts_below(const section& mode) {
+  const auto word = mode.text("enabled");
+  if (word == "writable")
+    mode.refuse("the mounts below a read-only bind mount are read-only too");
+  else if (!has_word("enabled disabled readonly", word))
+    mode.invalid("it must be enabled, disabled, writable or readonly");
+  return word != "disabled";
+}
+
 // These functions return the options of a disk, or null after they have reported why there is none.
 
 json host_disk(stack_draft& stack, const section& mount, const stack_volume& from, bool creates = false) {
@@ -69,13 +79,18 @@ json host_disk(stack_draft& stack, const section& mount, const stack_volume& fro
   }
   json out{{"source", path}};
   if (auto mode = mount["bind"]["propagation"].text(); !mode.empty()) out["propagation"] = mode;
+  const bool is_recursive = has_mounts_below(mount["bind"]["recursive"]);
   // The kernel's file systems cannot be shifted, and no container should be root in the host's own files.
-  if (has_word("/etc/localtime /etc/timezone", path))
+  if (has_word("/etc/localtime /etc/timezone", path)) {
     out["required"] = "false";
-  else if (has_word("/ /etc /usr /var", path) || is_within(path, "/proc /sys /dev /run /var/run /lib /boot"))
-    out["recursive"] = "true";
-  else
+    return out;
+  }
+  if (!has_word("/ /etc /usr /var", path) && !is_within(path, "/proc /sys /dev /run /var/run /lib /boot"))
     out["shift"] = "true";
+  if (is_recursive) {
+    out["recursive"] = "true";
+    out.emplace("propagation", "rprivate"); // or a later mount of the host would be writable below a read-only bind
+  }
   if (!out.contains("shift") || !stack.to.is_local || !is_missing(path)) return out;
   if (!creates) mount.invalid(path + " does not exist");
   stack.out.missing_directories.insert(path);

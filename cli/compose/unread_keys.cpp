@@ -51,7 +51,6 @@ constexpr unread_rule unread_rules[] = {
     {"services.networks", "link_local_ips driver_opts", needed, "a NIC has no such option"},
     {"services.volumes", "consistency", harmless, "it has no effect on Linux"},
     {"services.volumes.bind", "selinux", harmless, "files are not relabeled for SELinux"},
-    {"services.volumes.bind", "recursive", needed, "mounts below the source are not included", "disabled"},
     {"services.volumes.tmpfs services.tmpfs.tmpfs", "*", harmless, "a tmpfs has only a size, and all users can write to it"},
     {"services.secrets services.configs", "uid gid mode", harmless, "the file keeps its owner and mode"},
     {"services.devices", "permissions", needed, "a device can always be read and written", "rw rwm"},

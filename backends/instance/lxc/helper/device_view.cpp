@@ -172,6 +172,9 @@ outcome<device_tree> open_mount(schema::MountView::Reader from, const id_maps& i
   int mount = tree->mount.get();
   outcome<void> done;
   if (from.getShift() && mapped) done = shift(mount, from.getRecursive(), ids);
+  if (!done && from.getRecursive())
+    done.error().message += ": " + source + " and each file system below it must support idmapped mounts. To leave " +
+                            "those below out, set recursive=false, or `bind: {recursive: disabled}` in a Compose file";
   if (done && from.getReadonly()) {
     mount_attr attributes{};
     attributes.attr_set = MOUNT_ATTR_RDONLY;
