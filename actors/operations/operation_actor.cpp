@@ -5,6 +5,7 @@
 #include "actors/operations/saga_owners.hpp"
 #include "actors/operations/step_turns.hpp"
 #include "actors/operations/tenant_admission.hpp"
+#include "actors/operations/undo_remark.hpp"
 #include "actors/operations/unstored_results.hpp"
 #include "actors/records/event_cause.hpp"
 #include "actors/records/records.hpp"
@@ -241,6 +242,11 @@ void undo(operation_ptr op, size_t steps, error why, state how) {
         if (failed == has_taken_effect()) {
           op->record = with_step(op->record, steps - 1, step_state::DONE);
           return end(op, state::SUCCEEDED, {}, {});
+        }
+        if (is_undo_remark(failed)) {
+          op->tries_in_a_row = 0;
+          op->record = with_step(op->record, steps - 1, step_state::UNDONE);
+          return undo(op, steps - 1, {why.code, why.message + ". " + failed.message, why.entity}, how);
         }
         op->something_left = true;
         op->record = with_step(op->record, steps - 1, step_state::LEFT, failed.message);

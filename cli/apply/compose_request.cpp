@@ -3,6 +3,7 @@
 #include "cli/base/fields.hpp"
 #include "cli/list/text.hpp"
 #include "cli/remote/chosen_server.hpp"
+#include "messages/config_key.hpp"
 #include "messages/config_map.hpp"
 #include "messages/try.hpp"
 
@@ -28,6 +29,7 @@ compose::options compose_options(const invocation& call) {
 
 outcome<compose::destination> compose_destination(const remote& on) {
   compose::destination out{.is_local = !on.at.http().where().socket.empty()};
+  out.knows_origin = has_word(listed(TRY(on.at.get(on.url("/1.0"))), "api_extensions", " "), "troupe_apply_origin");
   if (!on.project.empty() && on.project != "default") {
     auto project = TRY(on.at.get("/1.0/projects/" + percent_encoded(on.project)));
     out.project = on.project;

@@ -94,6 +94,11 @@ outcome<converted_stack> convert(const std::vector<input_file>& files, const opt
   stack_draft stack{source, to, out, {source.root, out.found}};
   stack.root["name"].text();
   out.document["name"] = source.name;
+  if (to.knows_origin)
+    out.document["origin"] = "compose";
+  else
+    out.found.warnings.insert(
+        "the server is of an older release: it removes the keys and devices that were set by hand");
   convert_volumes(stack);
   auto services = draft_services(stack);
   for (auto& [_, service] : services) convert_dependencies(services, service);

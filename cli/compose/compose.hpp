@@ -32,6 +32,7 @@ struct destination {
   bool inherits_networks = false, inherits_volumes = false;           // from the project default
   std::map<std::string, std::set<std::string>> pools_of_volumes = {}; // by the names of those that exist
   bool allows_aliases = true;
+  bool knows_origin = true; // the field `origin` of a document
 };
 
 /// Lines of the form "KEY: REASON".

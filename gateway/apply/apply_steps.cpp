@@ -3,6 +3,7 @@
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/readiness.hpp"
 #include "actors/messaging/warnings.hpp"
+#include "actors/operations/undo_remark.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/project_shares.hpp"
 #include "actors/records/versioned_ids.hpp"
@@ -17,6 +18,7 @@
 #include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 
@@ -43,8 +45,10 @@ struct step_journal {
   // 1.0.39 and earlier did not store these.
   uint64_t since = 0;        // the number of the last event before the request
   std::string document = {}; // that prunes
+  bool is_forced = false;    // the user has forced these deletions. 1.0.553 and earlier did not store it
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(step_journal, caller, changes, request, result, since, document)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE_WITH_DEFAULT(step_journal, caller, changes, request, result, since, document,
+                                                is_forced)
 
 bool has_unknown_outcome(const error& why) { return why.code == fault::unavailable || why.code == fault::cancelled; }
 
@@ -92,6 +96,7 @@ public:
     step_journal deletions{.caller = caller_text(session_.head.who), .since = last_event(), .document = all.document};
     std::ranges::copy_if(all.changes, std::back_inserter(deletions.changes),
                          [](const auto& one) { return one.action == "delete"; });
+    deletions.is_forced = all.kind == "apply.force";
     deletions.request.method = all.document.empty() ? "" : "prune";
     if (!deletions.changes.empty())
       out.more.writes.push_back({table::meta, key_, dump_json(nlohmann::json(deletions))});
@@ -129,7 +134,9 @@ public:
       }
       if (is_recovered) resolve_warning(session_.with, pending_rollback, of.project, of.url());
     }
-    return commit_write(erase(table::meta, key_));
+    TRY(commit_write(erase(table::meta, key_)));
+    if (remarks_.empty()) return {};
+    return tl::unexpected{undone_with_remark(joined(remarks_, ". "))};
   }
 
 private:
@@ -180,7 +187,7 @@ private:
       return {};
     }
     TRY(refresh_caller());
-    return delete_resource(session_, one);
+    return delete_resource(session_, one, {.is_forced = journal_->is_forced});
   }
 
   // The values that the resource has now are those that an undo restores.
@@ -200,6 +207,8 @@ private:
     if (change.action == "update") return prepare_update(change);
     if (change.action == "rename") return change.of.request("POST", change.body);
     if (!change.from_trash.empty()) return restore_request_of(change);
+    if (auto live = change.action == "stop" ? TRY(session_.find(change.of)) : std::nullopt)
+      return clean_stop_request(change.of, live->metadata);
     if (change.action != "create") return power_request(change.of, change.action);
     local_request out{"POST", change.of.collection().url(), change.body};
     change.of.target.clear();
@@ -332,8 +341,7 @@ private:
     return event->read([&](auto e) { return take_back_creation(session, change, e); });
   }
 
-  outcome<void> take_back_creation(const api_session& session, planned_change change,
-                                   schema::Event::Reader event) const {
+  outcome<void> take_back_creation(const api_session& session, planned_change change, schema::Event::Reader event) {
     auto& of = change.of;
     of.id = event.getResourceId();
     auto committed = to_changes(event.getChanges());
@@ -343,21 +351,34 @@ private:
       return leave_in_place(of, alone.error().message);
     auto created = std::ranges::find(committed, field_path{"created_at"}, &field_change::path);
     if (created != committed.end() && !created->is_redacted) change.created_at = created->after;
-    auto done = delete_resource(session, change, true);
+    auto done = delete_created(session, change, true);
     if (done && of.type == "instance") return take_back_image_volumes(session, event);
     if (done || has_unknown_outcome(done.error()) || may_have_lost_reply(done.error())) return done;
     return leave_in_place(of, "It was not deleted: " + done.error().message); // something that has stayed uses it
   }
 
+  // Only a guest knows what it has written to a volume, so one that it may have mounted is never destroyed.
+  outcome<void> delete_created(const api_session& session, planned_change change, bool is_unprotected) {
+    if (change.of.type != "storage_volume" || !may_have_been_mounted(session.with, change.of, journal_->since))
+      return delete_resource(session, change, {is_unprotected});
+    change.to_trash = true;
+    change.digest.clear(); // a new snapshot goes to the trash too
+    auto done = delete_resource(session, change, {is_unprotected});
+    if (!done && has_unknown_outcome(done.error())) return done;
+    remarks_.push_back(change.of.title() + (done ? " is in the trash" : " was kept") +
+                       ", because an instance may have written to it");
+    return done ? done : leave_in_place(change.of, "It was not moved to the trash: " + done.error().message);
+  }
+
   // The creation of an application container also creates a volume for each VOLUME of its image.
-  outcome<void> take_back_image_volumes(const api_session& session, schema::Event::Reader creation) const {
+  outcome<void> take_back_image_volumes(const api_session& session, schema::Event::Reader creation) {
     for (const auto& [event, of] :
          volumes_created_by(session.with.db, journal_->since, view(creation.getOperation()))) {
       planned_change change{"create", of};
       change.digest = digest_of_deletion(session.with.db.read(), change);
       if (auto why = reason_to_keep(change, event); !why.empty())
         TRY(leave_in_place(of, why));
-      else if (auto done = delete_resource(session, change); !done)
+      else if (auto done = delete_created(session, change, false); !done)
         TRY(leave_in_place(of, "It was not deleted: " + done.error().message));
     }
     return {};
@@ -402,8 +423,9 @@ private:
   std::optional<step_journal> journal_;
   secret_names secrets_;
   std::string server_with_credentials_;
-  bool is_recovered_ = false; // the undo follows a restart, or an attempt that has failed
-  bool is_retried_ = false;   // the ETag has changed between the read and the update
+  std::vector<std::string> remarks_; // of the undo, for the operation's error
+  bool is_recovered_ = false;        // the undo follows a restart, or an attempt that has failed
+  bool is_retried_ = false;          // the ETag has changed between the read and the update
 };
 
 } // namespace

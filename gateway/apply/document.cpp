@@ -2,6 +2,7 @@
 
 #include "actors/records/names.hpp"
 #include "actors/resources/hooks.hpp"
+#include "gateway/apply/compose_fields.hpp"
 #include "gateway/apply/dependencies.hpp"
 #include "gateway/apply/source_credentials.hpp"
 #include "messages/json.hpp"
@@ -207,7 +208,7 @@ outcome<void> check_document_shape(const nlohmann::json& document) {
   std::vector<std::string> names;
   for (const auto& list : document_lists()) names.push_back(list.name);
   for (const auto& [name, value] : document.items()) {
-    if (name == "name") continue;
+    if (name == "name" || name == "origin") continue;
     if (std::ranges::count(names, name) == 0)
       return fail(fault::invalid, "The document cannot have \"" + name + "\"; its lists are " + joined(names, ", "));
     if (!value.is_array() && !value.is_null()) return document_error(name, "it must be a list");
@@ -250,6 +251,8 @@ outcome<apply_document> parse_document(std::string_view text, const std::string&
   TRY(check_document_shape(document));
   apply_document out{TRY(take_text(document, "name", "The document"))};
   if (!out.name.empty()) TRY(check_plain_name("Document", out.name));
+  const auto origin = TRY(take_text(document, "origin", "The document"));
+  if (!origin.empty() && origin != "compose") return document_error("The document", "\"origin\" can only be compose");
   std::set<std::string> keys;
   for (const auto& list : document_lists()) {
     std::vector<document_entry> entries;
@@ -257,6 +260,8 @@ outcome<apply_document> parse_document(std::string_view text, const std::string&
       entries.push_back(TRY(parse_entry(list, entry, project, list.name + '[' + std::to_string(entries.size()) + ']')));
       if (!keys.insert(entries.back().of.key()).second)
         return fail(fault::invalid, entries.back().of.title() + " is listed twice");
+      if (!origin.empty() && has_word("instance storage_volume network", list.type))
+        entries.back().values[origin_field] = origin;
     }
     append_in_order(out.entries, entries);
   }

@@ -6,10 +6,12 @@
 #include "actors/records/versioned_ids.hpp"
 #include "gateway/apply/application_notes.hpp"
 #include "gateway/apply/applied_record.hpp"
+#include "gateway/apply/compose_fields.hpp"
 #include "gateway/apply/dependencies.hpp"
 #include "gateway/apply/document_records.hpp"
 #include "gateway/apply/fixed_fields.hpp"
 #include "gateway/apply/needed_restarts.hpp"
+#include "gateway/apply/second_writers.hpp"
 #include "gateway/apply/source_credentials.hpp"
 #include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
@@ -105,11 +107,12 @@ nlohmann::json wanted_value(const field_path& path, const field_values& declared
   if (was_declared) return path[0] == "profiles" ? nlohmann::json::array({"default"}) : nlohmann::json{};
   // Only a document that names one of these keys changes it.
   if (has_word("security.protection.delete security.suspended", path.back())) return now;
-  if (path[0] == "devices" && declares_device(declared, path[1]) &&
-      (last == nullptr || !declares_device(last->declared, path[1])))
-    return {};
   if (path[0] == "devices" && !declares_device(declared, path[1]) && is_image_disk(live, path[1]))
     return declares_mount_point(declared, value_at(live, {"devices", path[1], "path"})) ? nlohmann::json{} : now;
+  static const field_values never_applied;
+  const auto& last_declared = last == nullptr ? never_applied : last->declared;
+  if (auto kept = value_beyond_compose(path, declared, last_declared, live)) return *kept;
+  if (path[0] == "devices" && declares_device(declared, path[1]) && !declares_device(last_declared, path[1])) return {};
   return last == nullptr || is_set_by_server(path) ? now : value_at(last->observed, path);
 }
 
@@ -121,6 +124,7 @@ field_changes changes_of_entry(const declared_resource& entry, const applied_rec
     wanted.insert(last->observed.begin(), last->observed.end());
   }
   wanted.erase({"state"});
+  wanted.erase(origin_field);
   for (auto& [path, value] : wanted) value = wanted_value(path, entry.values, last, live);
   auto out = changes_between(live, wanted);
   for (auto& one : out) one.is_drift = last != nullptr && one.before != value_at(last->observed, one.path);
@@ -173,6 +177,7 @@ public:
     out_.changes.insert(out_.changes.end(), starts_.begin(), starts_.end());
     if (!document_.name.empty()) TRY(plan_unlisted(prunes));
     TRY(check_deletions(session_, out_, changing_));
+    TRY(check_no_second_writer(session_, out_));
     if (!out_.adopted.empty() || !out_.released.empty() ||
         std::ranges::count(out_.changes, "delete", &planned_change::action) > 0)
       TRY(check_may_change_document(session_, document_.name));
@@ -208,6 +213,15 @@ private:
     return power_state_of(instance) == "running" && !instance.value("ephemeral", false);
   }
 
+  // Profiles are planned before instances.
+  bool changes_profile_of(const nlohmann::json& instance) const {
+    const auto records = session_.with.db.read();
+    const auto home = home_of(records, instance.value("project", "default"), feature::profiles);
+    return std::ranges::any_of(instance["profiles"], [&](const nlohmann::json& name) {
+      return out_.includes("update", {"profile", home, "/1.0/profiles/" + name.get<std::string>()});
+    });
+  }
+
   outcome<void> plan_entry(document_entry& entry) {
     if (!entry.secrets.empty()) TRY(check_has_ids(session_.with.db.read(), "A secret in a document"));
     auto live = TRY(has_own_already(entry)) ? TRY(session_.find(entry.of)) : std::nullopt;
@@ -234,8 +248,11 @@ private:
     if (!may_edit) // a secret that GET hides is not drift
       std::erase_if(changes,
                     [](const auto& one) { return one.before.is_null() && is_secret_value(one.path, one.after); });
+    const bool is_application = value_at(fields, {"config", "image.type"}) == "oci" && entry.of.type == "instance";
+    if (is_application && (!changes.empty() || changes_profile_of(live->metadata)))
+      TRY(check_has_declared_image(entry.of, out_.differences));
     if (changes.empty()) return {};
-    if (value_at(fields, {"config", "image.type"}) == "oci" && entry.of.type == "instance")
+    if (is_application)
       std::ranges::move(application_notes(entry, live->metadata, changes), std::back_inserter(out_.notes));
     if (is_service(entry.values, fields) && can_stop(live->metadata) &&
         std::ranges::any_of(changes, [&](const auto& one) { return is_read_at_start(one, fields); })) {

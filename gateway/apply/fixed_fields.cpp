@@ -53,13 +53,27 @@ std::string declared_image_name(const document_entry& entry) {
   return registry_image_name(text_field(entry.source, "server"), text_field(entry.source, "alias"));
 }
 
+std::string project_option(const resource_ref& of) { return of.project == "default" ? "" : " --project " + of.project; }
+
 } // namespace
+
+outcome<void> check_has_declared_image(const resource_ref& application, const std::vector<fixed_difference>& found) {
+  for (const auto& one : found) {
+    if (one.field != "image" || one.of.key() != application.key()) continue;
+    const auto name = application.name(), project = project_option(application);
+    return fail(fault::wrong_state, "Its new settings would run on the image " + one.actual + " instead of " +
+                                        one.declared + ". To change both together, run `troupe stop " + name + project +
+                                        "` and `troupe update " + name + ' ' + one.declared + project +
+                                        "`, and apply again");
+  }
+  return {};
+}
 
 bool is_from_registry(const document_entry& entry) { return text_field(entry.source, "protocol") == "oci"; }
 
 std::string update_advice(const document_entry& entry) {
   return entry.of.title() + " keeps its image. To change it: troupe update " + entry.of.name() + ' ' +
-         declared_image_name(entry) + (entry.of.project == "default" ? "" : " --project " + entry.of.project);
+         declared_image_name(entry) + project_option(entry.of);
 }
 
 outcome<void> check_fixed_fields(const document_entry& entry, const nlohmann::json& live) {

@@ -1,7 +1,10 @@
 #include "gateway/apply/resource_actions.hpp"
 
+#include "actors/config/application.hpp"
+#include "actors/storage/writable_disks.hpp"
 #include "gateway/apply/change_effects.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/text.hpp"
 
 namespace troupe {
 namespace {
@@ -42,11 +45,27 @@ outcome<void> lift_protection(const api_session& session, const resource_ref& of
   return send_for_effect(session, of.request("PATCH", {{"config", {{protection, "false"}}}}));
 }
 
-outcome<void> stop_for_deletion(const api_session& session, const planned_change& change, const nlohmann::json& live) {
+// An instance that does not shut down in time is killed. Without an answer, its shutdown may still be running.
+outcome<void> stop_instance(const api_session& session, const resource_ref& of, const nlohmann::json& live,
+                            bool force) {
+  if (!force) {
+    auto done = send_for_effect(session, clean_stop_request(of, live));
+    if (done || done.error().code == fault::unavailable) return done;
+  }
+  return send_for_effect(session, power_request(of, "stop", true));
+}
+
+bool has_data_outside(const nlohmann::json& instance) {
+  return std::ranges::any_of(instance.value("expanded_devices", device_map{}),
+                             [](const auto& device) { return is_writable_data_disk(device.second); });
+}
+
+outcome<void> stop_for_deletion(const api_session& session, const planned_change& change, const nlohmann::json& live,
+                                bool force) {
   if (power_state_of(live) == "stopped") return {};
   if (change.to_trash && live.value("ephemeral", false)) // or the stop would destroy it
     TRY(send_for_effect(session, change.of.request("PATCH", {{"ephemeral", false}})));
-  return send_for_effect(session, power_request(change.of, "stop", true));
+  return stop_instance(session, change.of, live, force);
 }
 
 } // namespace
@@ -55,16 +74,25 @@ local_request power_request(const resource_ref& instance, const std::string& act
   return instance.request("PUT", {{"action", action}, {"force", force}, {"timeout", stop_timeout_seconds}}, "/state");
 }
 
+// An application needs no timeout, because the server kills it after its oci.stop_timeout.
+local_request clean_stop_request(const resource_ref& instance, const nlohmann::json& live) {
+  const auto config = live.value("expanded_config", config_map{});
+  const int at_shutdown = parse_number<int>(get(config, "boot.host_shutdown_timeout")).value_or(0);
+  auto out = power_request(instance, "stop");
+  out.body["timeout"] = is_application(config) ? -1 : std::max(stop_timeout_seconds, at_shutdown);
+  return out;
+}
+
 outcome<void> restore_power_state(const api_session& session, const planned_change& change) {
-  bool is_new = change.changes.empty(); // nothing in it needs a clean shutdown
+  bool is_new = change.changes.empty();
   std::string wanted = is_new ? "stopped" : change.changes.front().before;
   return with_current(session, change.of, [&](const local_reply& live) -> outcome<void> {
     auto now = power_state_of(live.metadata);
     if (now == wanted) return {};
-    if (wanted == "stopped")
-      return send_for_effect(session, power_request(change.of, "stop", is_new)).or_else([&](const error&) {
-        return send_for_effect(session, power_request(change.of, "stop", true));
-      });
+    // A system that still boots may ignore a shutdown, and the root disk of a new one is deleted next.
+    const bool is_disposable = is_new && !is_application(live.metadata.value("expanded_config", config_map{})) &&
+                               !has_data_outside(live.metadata);
+    if (wanted == "stopped") return stop_instance(session, change.of, live.metadata, is_disposable);
     if (now != "running") TRY(send_for_effect(session, power_request(change.of, "start")));
     return wanted == "frozen" ? send_for_effect(session, power_request(change.of, "freeze")) : outcome<void>{};
   });
@@ -95,15 +123,15 @@ outcome<void> rename_back(const api_session& session, const planned_change& chan
   return send_for_effect(session, renamed.request("POST", {{"name", name.before}, {"server_name", name.before}}));
 }
 
-outcome<void> delete_resource(const api_session& session, const planned_change& change, bool is_unprotected) {
+outcome<void> delete_resource(const api_session& session, const planned_change& change, deletion_options options) {
   const auto& of = change.of;
   return with_current(session, of, [&](const local_reply& live) -> outcome<void> {
     if (!change.created_at.empty() && live.metadata.value("created_at", "") != change.created_at) return {};
     TRY(check_no_children(session.with.db.read(), of));
     TRY(check_same_effects(session.with.db.read(), change));
     if (of.type == "instance" || of.type == "storage_volume")
-      TRY(lift_protection(session, of, live.metadata, is_unprotected));
-    if (of.type == "instance") TRY(stop_for_deletion(session, change, live.metadata));
+      TRY(lift_protection(session, of, live.metadata, options.is_unprotected));
+    if (of.type == "instance") TRY(stop_for_deletion(session, change, live.metadata, options.is_forced));
     if (of.type == "project") TRY(delete_cached_images(session, of.name()));
     auto request = of.request("DELETE");
     request.if_plan = change.digest;

@@ -8,6 +8,8 @@ namespace troupe {
 
 /// `action`: start, stop, freeze or unfreeze.
 local_request power_request(const resource_ref& instance, const std::string& action, bool force = false);
+/// A stop that leaves the instance its whole grace period. `live` is what a GET shows.
+local_request clean_stop_request(const resource_ref& instance, const nlohmann::json& live);
 /// Gives the instance the state that it had before that change.
 outcome<void> restore_power_state(const api_session& session, const planned_change& change);
 
@@ -16,9 +18,12 @@ outcome<void> update_fields(const api_session& session, const resource_ref& of, 
 resource_ref subject_after(const planned_change& change);
 outcome<void> rename_back(const api_session& session, const planned_change& change);
 
-/// Stops an instance first, and deletes the cached images of a project. `is_unprotected` overrides
-/// security.protection.delete.
-outcome<void> delete_resource(const api_session& session, const planned_change& change, bool is_unprotected = false);
+struct deletion_options {
+  bool is_unprotected = false; // overrides security.protection.delete
+  bool is_forced = false;      // kills a running instance, instead of shutting it down
+};
+/// Stops an instance first, and deletes the cached images of a project.
+outcome<void> delete_resource(const api_session& session, const planned_change& change, deletion_options options = {});
 local_request restore_request_of(const planned_change& change);
 
 /// Repeats `attempt` for a minute while a cluster member or the quorum is missing, as after a restart.

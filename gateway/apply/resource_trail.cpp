@@ -187,6 +187,27 @@ bool is_used_by_others_since(const store& db, const resource_ref& of, uint64_t e
   return is_used || (of.type == "instance" && has_operation_since(db, event, is_command));
 }
 
+bool may_have_been_mounted(const services& with, const resource_ref& volume, uint64_t event) {
+  if (is_clustered(with.db.read())) {
+    auto members = all_members(with.db.read());
+    if (!std::ranges::all_of(members, &member_facts::online) || !await_events_of(with, members)) return true;
+  }
+  auto attaches = [&](const field_change& one) {
+    if (one.path[0] != "devices" || one.path.back() != "source") return false;
+    return one.is_redacted ||
+           (one.after.is_string() && (one.after.get<std::string>() + '/').starts_with(volume.name() + '/'));
+  };
+  bool is_attached = false, may_run = false;
+  scan_lifecycle(with.db, event, [&](const snapshot&, const message<schema::Event>& later) {
+    later.read([&](schema::Event::Reader e) {
+      is_attached = is_attached || std::ranges::any_of(to_changes(e.getChanges()), attaches);
+      may_run |= has_word("instance-started instance-restarted instance-updated profile-updated", view(e.getAction()));
+    });
+    return !is_attached || !may_run;
+  });
+  return is_attached && may_run;
+}
+
 bool is_superseded_since(const store& db, uint64_t event, std::string_view operation) {
   using state = schema::Operation::State;
   auto own = load<schema::Operation>(db.read(), table::operations, operation);

@@ -28,6 +28,10 @@ std::set<field_path> fields_updated_since(const store& db, const resource_ref& o
 /// Whether a client has acted on the resource or a part of it after that event, other than through `operation`.
 bool is_used_by_others_since(const store& db, const resource_ref& of, uint64_t event, std::string_view operation);
 
+/// Whether a guest may have mounted the custom volume after that event: a disk was pointed to it, and an instance was
+/// started or may have had a disk plugged in. Also true if the events of a cluster member are missing.
+bool may_have_been_mounted(const services& with, const resource_ref& volume, uint64_t event);
+
 /// Whether another operation on the same entity runs or has taken effect after that event.
 bool is_superseded_since(const store& db, uint64_t event, std::string_view operation);
 

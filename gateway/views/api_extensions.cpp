@@ -442,6 +442,7 @@ constexpr std::string_view extension_names[] = {
     "troupe_pages",              // ours: see docs/reference/rest-api.md
     "troupe_applications",       // ours: see docs/how-to/applications.md
     "troupe_apply_dependencies", // ours: see docs/how-to/apply.md
+    "troupe_apply_origin",       // ours: see docs/how-to/apply.md
 };
 
 } // namespace

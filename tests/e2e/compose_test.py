@@ -7,7 +7,7 @@ import urllib.request
 
 from identities import free_port
 from oci_registry import PASSWORD, SERVE, USER, RegistryTest
-from troupe_e2e import eventually
+from troupe_e2e import eventually, run
 
 SHOP = """
 x-base: &base {image: $IMAGE, init: true, volumes: ["data:/data"]}
@@ -34,6 +34,9 @@ services:
 volumes: {data: }
 secrets: {key: {file: key.txt}}
 """
+
+# It saves its data at the stop signal, as Redis does.
+SAVES = "trap 'echo saved >>/data/dump; exit' TERM; echo up; while :; do sleep 1000 & wait; done"
 
 
 class Compose(RegistryTest):
@@ -161,6 +164,115 @@ class Compose(RegistryTest):
             self.assertIn(why, self.refused(f"""services:
               a: {{image: $IMAGE, depends_on: {{b: {{condition: service_{condition}}}}}}}
               b: {{image: "{image}", {keys}}}"""))
+
+    def test_a_rollback_stops_cleanly_and_destroys_no_volume_that_was_mounted(self):
+        troupe, saves = self.daemon.troupe, self.registry.push("saves-volume", script=SAVES, Volumes={"/data": {}}).removeprefix("docker:")
+        name = self.stack("uploads", "services: {web: {image: $IMAGE, network_mode: none}}")
+        self.apply(name)
+        self.stack("uploads", f"""
+          services:
+            web: {{image: $IMAGE, network_mode: none, init: true, volumes: ["new:/new"], command: sh -c 'echo photo >/new/file; exec sleep 1000',
+                  healthcheck: {{test: test -s /new/file, interval: 1s, retries: 60}}}}
+            cache: {{image: "{saves}", network_mode: none, healthcheck: {{test: pidof sleep, interval: 1s, retries: 60}}}}
+            last: {{image: $IMAGE, network_mode: none, command: missing, depends_on: {{web: {{condition: service_healthy}}, cache: {{condition: service_healthy}}}}}}
+          volumes: {{new: , unused: }}""")
+        for expiry, fate in (("", "is in the trash"), ("0d", "was kept")):
+            troupe("project", "set", "default", f"trash.expiry={expiry}")
+            self.addCleanup(troupe, "project", "set", "default", "trash.expiry=")
+            said = self.apply(name, check=False).stderr
+            self.assertNotIn("unused", said + troupe("storage", "volume", "list", "default").stdout + troupe("trash", "list").stdout)
+            for volume, file, wanted in ((f"{name}_new", "file", "photo\n"), (f"{name}-cache"[:28] + "-data", "dump", "saved\n")):
+                self.assertIn(f'"{volume}" {fate}', said)
+                if not expiry:
+                    troupe("trash", "restore", volume)
+                self.assertEqual(troupe("storage", "volume", "file", "pull", "default", f"{volume}/{file}", "-").stdout, wanted)
+                troupe("storage", "volume", "delete", "default", volume)
+
+    def test_a_prune_stops_cleanly_and_its_revert_starts_the_service(self):
+        saves = self.registry.push("saves", script=SAVES).removeprefix("docker:")
+        name = self.stack("pruned", f"services: {{a: {{image: '{saves}', network_mode: none, volumes: ['./data:/data'], stop_grace_period: 5m}}}}")
+        self.apply(name)
+        self.await_output(f"{name}-a", "up")
+        self.daemon.troupe("apply", "--prune", "--yes", "-f", "-", stdin=f"name: {name}")
+        self.assertEqual((self.daemon.home / name / "data/dump").read_text(), "saved\n")
+        self.daemon.troupe("document", "revert", name, "--yes")
+        eventually(lambda: self.sh(f"{name}-a", "pidof sleep || true"), "its handler")
+        self.assertEqual(self.daemon.outcome("DELETE", f"/1.0/instances/{name}-a?force=true")[0], 200)
+        self.assertEqual((self.daemon.home / name / "data/dump").read_text(), "saved\n")
+
+    def test_a_service_under_a_new_name_does_not_run_beside_the_old_one(self):
+        def text(key, more=""):
+            return f"services: {{{key}: {{image: $IMAGE, volumes: ['./data:/data'], {more}}}}}"
+        name, named = self.stack("named", text("db")), self.daemon.name("database")
+        self.apply(name)
+        self.assertIn(f'as "{name}-db"', self.apply(name, "--name", "renamed", check=False).stderr)
+        directory, moved = self.daemon.home / name, self.daemon.home / "moved"
+        directory.rename(moved)
+        said = self.refusal("apply", "-f", moved / "compose.yaml")
+        moved.rename(directory)
+        self.assertIn(f'as "{name}-db"', said)
+        self.assertIn("create instance", self.apply(self.stack("named", text("reader")), "diff", "--name", "other").stdout)
+        for changed, shared in ((text("store"), "the data in"), (f"services: {{db: {{image: $IMAGE, container_name: {named}}}}}", "the DNS name db"),
+                                (text("db", f"container_name: {named}"), "the data in")):
+            self.assertIn(f"would share {shared}", self.apply(self.stack("named", changed), check=False).stderr)
+        self.assertEqual(self.daemon.get("/1.0/instances"), [f"/1.0/instances/{name}-db"])
+        self.apply(name, "--prune", "--yes")
+        self.assertEqual(self.daemon.get("/1.0/instances"), [f"/1.0/instances/{named}"])
+
+    def test_new_settings_wait_for_the_new_image(self):
+        def declare(tag, path):
+            image = self.registry.push(f"db:{tag}", script=f"echo {tag} >>{path}/starts; echo up {tag}; {SERVE}")
+            return image, self.stack("both", f"services: {{a: {{image: '{image.removeprefix('docker:')}', network_mode: none, volumes: ['d:{path}']}}}}\nvolumes: {{d: }}")
+        name = declare(17, "/db/data")[1]
+        self.apply(name)
+        self.await_output(f"{name}-a", "up 17")
+        before, newer = self.resources(), declare(18, "/db")[0]
+        self.assertIn(f"`troupe update {name}-a {newer}`", self.apply(name, check=False).stderr)
+        by_profile = {"profiles": [{"name": "default", "config": {"environment.NEW": "1"}}], "instances": [{"name": f"{name}-a", "image": newer}]}
+        self.assertIn("would run on the image", self.daemon.troupe("apply", "-f", "-", stdin=json.dumps(by_profile), check=False).stderr)
+        self.assertEqual(self.resources(), before)
+        self.daemon.troupe("stop", f"{name}-a")
+        self.daemon.troupe("update", f"{name}-a", newer, "--yes")
+        self.apply(name)
+        self.await_output(f"{name}-a", "up 18")
+        self.assertEqual(self.sh(f"{name}-a", "cat /db/starts"), "17\n18")
+
+    def test_settings_that_the_file_cannot_express_stay(self):
+        def declare(more):
+            return self.stack("hand", f"services: {{a: {{image: $IMAGE, {more}}}}}\nvolumes: {{d: }}")
+        name, troupe = declare("environment: [OLD=1], volumes: ['d:/d', './gone:/gone']"), self.daemon.troupe
+        self.apply(name)
+        service, volume = f"{name}-a", f"/1.0/storage-pools/default/volumes/custom/{name}_d"
+        network = "/1.0/networks/" + self.instance(service)["devices"]["eth0"]["network"]
+        troupe("profile", "create", extra := self.daemon.name("extra"))
+        troupe("profile", "add", service, extra)
+        troupe("config", "set", service, "user.backup=true", "backups.hook.before=true")
+        troupe("config", "device", "add", service, "own", "disk", "source=tmpfs:", "path=/own")
+        for disk in ("mount-d", "mount-gone"):
+            troupe("config", "device", "set", service, disk, "limits.read=100MB")
+        self.daemon.outcome("PATCH", volume, {"config": {"snapshots.schedule": "@daily"}})
+        self.daemon.outcome("PATCH", network, {"config": {"dns.domain": "hand.test"}})
+        troupe("document", "show", name, "--exit-code")
+        troupe("config", "set", service, "environment.DRIFT=1")
+        self.assertEqual(self.apply(name).stdout.count("(drift"), 1)
+        self.apply(declare("volumes: ['d:/d']"))
+        found = self.instance(service)
+        self.assertEqual([found["config"].get(key) for key in ("user.backup", "backups.hook.before", "environment.OLD", "environment.DRIFT")], ["true", "true", None, None])
+        self.assertEqual((found["profiles"], set(found["devices"]), found["devices"]["mount-d"]["limits.read"]), (["default", extra], {"eth0", "mount-d", "own"}, "100MB"))
+        self.assertEqual((self.daemon.get(volume)["config"]["snapshots.schedule"], self.daemon.get(network)["config"]["dns.domain"]), ("@daily", "hand.test"))
+
+    def test_a_bind_mount_has_the_file_systems_below_it(self):
+        def declare(more=""):
+            return self.stack("below", f"services: {{a: {{image: $IMAGE, network_mode: none, volumes: ['./tank:/rw', './tank:/ro:ro', {more}]}}}}")
+        name = declare()
+        for kind, path in (("tmpfs", "tank/photos"), ("ramfs", "shares/nas")):
+            (below := self.daemon.home / name / path).mkdir(parents=True)
+            run("mount", "-t", kind, kind, below)
+            self.addCleanup(run, "umount", below)
+        self.assertIn("shares and each file system below it", self.apply(declare("./shares:/shares"), check=False).stderr)
+        self.apply(declare("{type: bind, source: ./shares, target: /shares, bind: {recursive: disabled}}"))
+        self.assertEqual(self.sh(f"{name}-a", "echo new >/rw/photos/file; mount -o remount,bind,rw /ro/photos; echo more >>/ro/photos/file; cat /ro/photos/file"), "new")
+        self.assertEqual((self.daemon.home / name / "tank/photos/file").read_text(), "new\n")
 
     def test_a_wait_can_be_cancelled(self):
         first, second = self.daemon.name("first"), self.daemon.name("second")
