@@ -137,25 +137,28 @@ outcome<std::vector<archive_part>> pack_streams(const services& with, storage_dr
                                                 const std::vector<backup_volume>& volumes) {
   auto& streams = *TRY(streams_of(driver));
   std::vector<root_mount> roots;
+  std::vector<bool> has_parent;
+  bool is_btrfs = driver.traits().streams == "btrfs"; // its series may continue with a full stream
   auto list = nlohmann::json::array();
   for (auto& each : volumes) {
     TRY(driver.check_exportable(each.id));
     roots.push_back(TRY(layout_of(kind).is_instance ? driver.use(each.id) : driver.use_copy(each.id)));
     auto whole = streams.check(roots.back(), roots.size() > 1 ? &roots[roots.size() - 2] : nullptr);
+    has_parent.push_back(roots.size() > 1 && whole);
+    if (!whole && is_btrfs) whole = streams.check(roots.back(), nullptr);
     if (!whole) return fail(whole.error().code, whole.error().message + "; export it without --optimized-storage");
     auto uuid = TRY(streams.id_of(roots.back()));
     list.push_back({{"path", "/"}, {"snapshot", each.snapshot}, {"readonly", !each.snapshot.empty()}, {"uuid", uuid}});
   }
   std::vector<archive_part> out;
-  if (driver.traits().streams == "btrfs")
-    out.push_back(text_part("backup/optimized_header.yaml", yaml_of_json({{"subvolumes", list}})));
+  if (is_btrfs) out.push_back(text_part("backup/optimized_header.yaml", yaml_of_json({{"subvolumes", list}})));
   for (auto part : streams.parts_of(kind))
     for (size_t i = 0; i < roots.size(); ++i) {
       auto& stream =
           out.emplace_back(archive_part{"backup/" + stream_name(streams, kind, part, volumes[i].snapshot) + ".bin"});
       stream.file = TRY(unnamed_file(with.dir.spool));
-      auto sending =
-          TRY(streams.send({roots[i], i > 0 ? &roots[i - 1] : nullptr, part, volumes[i].snapshot}, stream.file.get()));
+      auto sending = TRY(streams.send({roots[i], has_parent[i] ? &roots[i - 1] : nullptr, part, volumes[i].snapshot},
+                                      stream.file.get()));
       TRY(sending->finish());
       TRY(rewind_stream(stream.file));
     }

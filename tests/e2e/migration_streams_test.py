@@ -46,6 +46,57 @@ class BtrfsToBtrfs(Copies, Kills, Pulls, Pair):
             left = lambda: [each.name for each in (daemon.dir / "storage-pools/default/.incomplete").iterdir()]
             eventually(lambda: not left(), f"the end of the copy that was sent: {left()}, {daemon.process.pid}")
 
+    def transport_to_far(self):
+        received = [one for some in self.far.get("/1.0/operations?recursion=1").values() for one in some]
+        return max(received, key=lambda one: one["created_at"])["metadata"]["migration_transport"]
+
+    def test_imported_snapshots_are_no_parents_of_streams(self):
+        def volume(daemon, *words):
+            return daemon.troupe("storage", "volume", *words)
+
+        def states(daemon, name):
+            top = daemon.dir / f"storage-pools/default/custom/default_{name}"
+            present = (os.readlink(top / "current"), sorted(os.listdir(top)))
+            volume(daemon, "restore", "default", name, "before")
+            return present, (os.readlink(top / "current"), sorted(os.listdir(top)))
+
+        name, archive = self.name("imported"), self.near.home / "imported.tar"
+        volume(self.near, "create", "default", name)
+        top = self.near.dir / f"storage-pools/default/custom/default_{name}"
+        (top / "current").symlink_to("v1")
+        (top / "old").touch()
+        volume(self.near, "snapshot", "default", name, "before")
+        (top / "current").unlink()
+        (top / "current").symlink_to("v2")
+        (top / "old").unlink()
+        (top / "new").mkdir()
+        volume(self.near, "export", "default", name, archive)
+        volume(self.near, "import", "default", archive, f"{name}-moved")
+        volume(self.near, "snapshot", "default", f"{name}-moved", "later")
+        volume(self.near, "export", "default", f"{name}-moved", archive, "--optimized-storage")
+        volume(self.far, "import", "default", archive, f"{name}-optimized")
+        self.lxc("storage", "volume", "move", f"near:default/{name}-moved", f"far:default/{name}-moved")
+        self.assertEqual(self.transport_to_far(), "rsync")
+        for copy in (f"{name}-moved", f"{name}-optimized"):
+            self.assertEqual(states(self.far, copy), (("v2", ["current", "new"]), ("v1", ["current", "old"])), copy)
+
+    def test_streams_need_one_history_and_not_only_one_image(self):
+        name, twin, other = self.stopped("history"), self.name("twin"), self.stopped("other")
+        for snapshot in ("one", "two"):
+            self.near.lxc("snapshot", name, snapshot)
+            self.write(name, f"after {snapshot}")
+        self.near.lxc("restore", name, "one")
+        self.write(name, "restored")
+        self.near.lxc("copy", name, twin)
+        for each in (name, twin):
+            self.copy(each)
+            self.assertEqual((self.transport_to_far(), self.read(each)), ("btrfs", "restored"))
+        self.near.lxc("snapshot", other, "own")
+        self.write(twin, "at the same time", "root/twin")
+        self.near.troupe("copy", twin, other, "--refresh", "--instance-only")
+        self.copy(other)
+        self.assertEqual((self.transport_to_far(), self.read(other, "root/twin")), ("rsync", "at the same time"))
+
     def test_nothing_inherits_the_default_acl_of_a_volumes_root(self):
         name, archive = self.name("acl"), self.near.home / "acl.tar"
         self.near.lxc("storage", "volume", "create", "default", name)

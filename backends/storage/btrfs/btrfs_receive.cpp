@@ -4,11 +4,13 @@
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/root_disk.hpp"
 #include "backends/transfer/received_volume.hpp"
+#include "backends/transfer/stream/send_stream.hpp"
 #include "messages/file_cow.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 
 #include <cerrno>
+#include <endian.h>
 #include <fcntl.h>
 #include <filesystem>
 #include <sys/xattr.h>
@@ -43,6 +45,14 @@ outcome<helper_call::order> order_of(stream_input stream, const std::string& dir
   return out;
 }
 
+// A stream in a file can be read ahead. Its first command follows the magic and the version, and starts with a length.
+bool has_no_parent(const stream_input& stream) {
+  constexpr off_t first_verb_at = sizeof "btrfs-stream" + 2 * sizeof(uint32_t);
+  uint16_t verb = 0;
+  return !stream.feed && pread(stream.file.get(), &verb, sizeof verb, first_verb_at) == sizeof verb &&
+         static_cast<send_verb>(le16toh(verb)) == send_verb::subvolume;
+}
+
 class btrfs_series final : public stream_series {
 public:
   btrfs_series(storage_driver& driver, series_request what) : driver_{driver}, what_{std::move(what)} {}
@@ -50,6 +60,10 @@ public:
   outcome<std::optional<std::string>> receive(stream_input stream, stream_part, const volume_id& into,
                                               const std::string& idmap, const progress_sink& progress,
                                               const cancel_token* stop) override {
+    if (has_no_parent(stream)) {
+      what_.base.reset();
+      last_.reset();
+    }
     if (what_.base && !last_) TRY(continue_from(*what_.base, driver_.streams()->origin_of(*what_.base)));
     std::optional<std::string> description;
     outcome<std::string> id; // empty until a stream is read

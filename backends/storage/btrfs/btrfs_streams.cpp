@@ -3,6 +3,7 @@
 #include "backends/storage/btrfs/btrfs_subvolumes.hpp"
 #include "backends/storage/pool_layout.hpp"
 #include "backends/storage/run_program.hpp"
+#include "messages/try.hpp"
 
 #include <cerrno>
 #include <csignal>
@@ -43,11 +44,14 @@ private:
 
 } // namespace
 
-outcome<void> btrfs_streams::check(const root_mount& volume, const root_mount*) {
-  auto opened = open_directory(volume.path);
-  if (!opened) return tl::unexpected{opened.error()};
-  if (is_subvolume(opened->get()) && !has_nested_subvolumes(opened->get())) return {};
-  return fail(fault::unsupported, "The volume contains nested subvolumes, which a btrfs stream cannot include");
+outcome<void> btrfs_streams::check(const root_mount& volume, const root_mount* base) {
+  auto opened = TRY(open_directory(volume.path));
+  if (!is_subvolume(opened.get()) || has_nested_subvolumes(opened.get()))
+    return fail(fault::unsupported, "The volume contains nested subvolumes, which a btrfs stream cannot include");
+  if (!base) return {};
+  auto parent = TRY(open_directory(base->path));
+  if (have_one_history(opened.get(), parent.get())) return {};
+  return fail(fault::unsupported, "The volume and its snapshots do not descend from each other, as after an import");
 }
 
 outcome<std::unique_ptr<outgoing_stream>> btrfs_streams::send(const stream_request& what, int into) {

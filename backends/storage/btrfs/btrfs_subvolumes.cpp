@@ -5,13 +5,18 @@
 #include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
 
+#include <algorithm>
+#include <array>
 #include <btrfsutil.h>
 #include <cerrno>
 #include <cstdlib>
+#include <cstring>
+#include <endian.h>
 #include <fcntl.h>
 #include <linux/btrfs_tree.h>
 #include <linux/magic.h>
 #include <memory>
+#include <optional>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
@@ -20,6 +25,7 @@
 namespace troupe {
 namespace {
 
+using subvolume_facts = struct btrfs_util_subvolume_info;
 using iterator_ptr = std::unique_ptr<btrfs_util_subvolume_iterator, void (*)(btrfs_util_subvolume_iterator*)>;
 
 iterator_ptr nested(int subvolume, int flags) {
@@ -78,7 +84,69 @@ outcome<void> snapshot_all_nested(int source, int made, const std::string& targe
   }
 }
 
+using raw_uuid = std::array<uint8_t, BTRFS_UUID_SIZE>;
+
+// `inside` is any open file of the file system. Its UUID tree has the subvolume's ID.
+std::optional<subvolume_facts> find_subvolume(int inside, const raw_uuid& uuid) {
+  uint64_t halves[2];
+  std::memcpy(halves, uuid.data(), sizeof halves);
+  btrfs_ioctl_search_args search{};
+  search.key.tree_id = BTRFS_UUID_TREE_OBJECTID;
+  search.key.min_objectid = search.key.max_objectid = le64toh(halves[0]);
+  search.key.min_type = search.key.max_type = BTRFS_UUID_KEY_SUBVOL;
+  search.key.min_offset = search.key.max_offset = le64toh(halves[1]);
+  search.key.max_transid = UINT64_MAX;
+  search.key.nr_items = 1;
+  if (ioctl(inside, BTRFS_IOC_TREE_SEARCH, &search) != 0 || search.key.nr_items == 0) return std::nullopt;
+  uint64_t id = 0;
+  std::memcpy(&id, search.buf + sizeof(btrfs_ioctl_search_header), sizeof id);
+  subvolume_facts found{};
+  bool exists = btrfs_util_subvolume_info_fd(inside, le64toh(id), &found) == BTRFS_UTIL_OK;
+  return exists && std::to_array(found.uuid) == uuid ? std::optional{found} : std::nullopt;
+}
+
+/// A walk from a subvolume through its ancestors. The numbers are transactions.
+struct ancestor_walk {
+  std::optional<subvolume_facts> facts; // of the subvolume that it has reached, unless that was deleted
+  raw_uuid uuid = std::to_array(facts->uuid);
+  uint64_t last_write = facts->ctransid; // a snapshot inherits this
+  uint64_t forked_at = UINT64_MAX;       // from the reached subvolume
+  uint64_t writes_after = UINT64_MAX;    // the subvolumes that it has passed were written only later
+
+  /// 0: the walk cannot go on.
+  uint64_t snapshot_time() const {
+    return facts && std::to_array(facts->parent_uuid) != raw_uuid{} ? facts->otransid : 0;
+  }
+
+  void go_to_parent(int inside) {
+    forked_at = facts->otransid;
+    if (facts->ctransid > forked_at) writes_after = forked_at;
+    uuid = std::to_array(facts->parent_uuid);
+    facts = find_subvolume(inside, uuid);
+  }
+
+  /// At the common ancestor: whether all writes that only this side has came after the other side's last one.
+  bool follows(const ancestor_walk& other) const {
+    return other.last_write <= (forked_at > other.forked_at ? std::min(writes_after, other.forked_at) : writes_after);
+  }
+};
+
 } // namespace
+
+// Two branches that were written in the same transaction can have equal inodes too, despite their common ancestor.
+bool have_one_history(int one, int other) {
+  subvolume_facts of_one{}, of_other{};
+  if (btrfs_util_subvolume_info_fd(one, 0, &of_one) != BTRFS_UTIL_OK ||
+      btrfs_util_subvolume_info_fd(other, 0, &of_other) != BTRFS_UTIL_OK)
+    return false;
+  ancestor_walk left{of_one}, right{of_other};
+  while (left.uuid != right.uuid) {
+    auto& younger = left.snapshot_time() > right.snapshot_time() ? left : right;
+    if (younger.snapshot_time() == 0) return false;
+    younger.go_to_parent(one);
+  }
+  return left.follows(right) || right.follows(left);
+}
 
 bool is_on_btrfs(int file) noexcept {
   struct statfs fs;

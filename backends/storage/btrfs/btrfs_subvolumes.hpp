@@ -21,6 +21,10 @@ outcome<void> make_snapshot(int source, const std::string& target);
 outcome<void> make_flat_snapshot(int source, const std::string& target, bool read_only);
 /// Of the subvolume at `path`; never that of another one. Empty if there is none.
 std::string subvolume_uuid(const std::string& path);
+/// Whether the two open subvolumes provably continue one history, so that one can be the parent of the other's stream.
+/// `btrfs send` takes inodes with equal numbers and generations for the same file, which is wrong for all others. The
+/// proof needs every subvolume between each of them and their common ancestor, but not that ancestor itself.
+bool have_one_history(int one, int other);
 /// Also true if the subvolumes cannot be listed.
 bool has_nested_subvolumes(int subvolume) noexcept;
 
