@@ -1,7 +1,7 @@
 #include "actors/jobs/backups.hpp"
 #include "actors/jobs/tenant_backups.hpp"
+#include "actors/storage/backup_index.hpp"
 #include "backends/backup/stored_volume.hpp"
-#include "backends/image/bounded_yaml.hpp"
 #include "messages/json_read.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
@@ -49,7 +49,7 @@ config_map stored_index::volume_ids() const {
 outcome<stored_index> read_stored_index(job_run& run, const std::string& id) {
   TRY(check_own_backup(run, id));
   auto yaml = TRY(read_stored_text(run, id, "/backup/index.yaml"));
-  auto fields = TRY(json_of_yaml(yaml, "The backup's index.yaml", {.nodes = 200'000}));
+  auto fields = TRY(read_backup_yaml(yaml, "index.yaml"));
   return stored_index{id, yaml, fields};
 }
 

@@ -1,15 +1,31 @@
 #include "actors/storage/backup_files.hpp"
 
+#include "actors/storage/backup_index.hpp"
 #include "actors/storage/server_files.hpp"
 #include "backends/host/replace_file.hpp"
 #include "messages/try.hpp"
 
+#include <algorithm>
 #include <cerrno>
 #include <fcntl.h>
 #include <iterator>
+#include <nlohmann/json.hpp>
 #include <unistd.h>
 
 namespace troupe {
+namespace {
+
+// The index is the largest of a backup's descriptions.
+outcome<void> check_importable(const std::vector<archive_part>& parts) {
+  auto index = std::ranges::find(parts, "backup/index.yaml", &archive_part::name);
+  if (index == parts.end() || !index->content) return fail(fault::internal, "The backup has no index");
+  auto read = read_backup_yaml(*index->content, "index.yaml");
+  if (read) return {};
+  return fail(fault::too_large,
+              read.error().message + ", so it could not be imported. Delete snapshots, or export without them");
+}
+
+} // namespace
 
 archive_part text_part(std::string name, std::string content) {
   archive_part out{std::move(name)};
@@ -29,6 +45,7 @@ outcome<void> add_volume(std::vector<archive_part>& to, storage_driver& driver, 
 
 outcome<uint64_t> write_backup(const services& with, const saga_step& step, std::vector<archive_part> parts,
                                const progress_sink& progress, const cancel_token& stop) {
+  TRY(check_importable(parts));
   auto how = TRY(parse_compression(get(step.args, "compression")));
   auto place = TRY(locate_files(with, backups_volume_key));
   auto directory = TRY(open_own_folder(place.path));
@@ -42,6 +59,7 @@ outcome<uint64_t> write_backup(const services& with, const saga_step& step, std:
 
 outcome<step_done> stream_backup(const step_act& act, const download_stream& to, std::vector<archive_part> parts,
                                  const progress_sink& progress, const cancel_token& stop) {
+  TRY(check_importable(parts));
   TRY(stream_archive(std::move(parts), TRY(parse_compression(act.arg("compression"))), to.fd(), progress, &stop));
   to.finish();
   return step_done{};

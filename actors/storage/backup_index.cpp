@@ -4,6 +4,7 @@
 #include "actors/config/volatile_keys.hpp"
 #include "actors/records/root_volumes.hpp"
 #include "actors/storage/volume_options.hpp"
+#include "backends/image/backup_limits.hpp"
 #include "backends/image/bounded_yaml.hpp"
 #include "backends/storage/storage_driver.hpp"
 #include "messages/architecture_table.hpp"
@@ -20,7 +21,8 @@ namespace troupe {
 namespace {
 
 using json = nlohmann::json;
-constexpr yaml_limits limits{.bytes = 1 << 20, .nodes = 200'000, .nesting = 12};
+constexpr size_t small_yaml_bytes = 1 << 20, yaml_nodes_min = 200'000, yaml_nodes_max = 1'000'000;
+constexpr size_t backup_snapshots_max = 16'384;
 
 // What is taken over of an instance and of a snapshot; all else shows the state of a server.
 constexpr const char* texts[] = {"name", "description", "architecture", "created_at"};
@@ -56,13 +58,20 @@ void take_key(json& kept, const std::string& key, const json& value) {
   kept[(name.starts_with("security.syscalls.deny") ? "" : "user.lxd.") + name] = value;
 }
 
-json part(const json& of, const char* name) {
+const json& part(const json& of, const char* name) {
+  static const json none;
   auto at = of.is_object() ? of.find(name) : of.end();
-  return at == of.end() ? json{} : *at;
+  return at == of.end() ? none : *at;
+}
+
+// The depth of the recursion is bounded by yaml_limits::nesting.
+bool has_overlong_list(const json& value) {
+  if (value.is_array() && value.size() > backup_snapshots_max) return true;
+  return value.is_structured() && std::any_of(value.begin(), value.end(), has_overlong_list);
 }
 
 std::string word(const json& of, const char* name) {
-  auto value = part(of, name);
+  const auto& value = part(of, name);
   return value.is_string() ? value.get<std::string>() : "";
 }
 
@@ -214,6 +223,22 @@ json profiles_json(schema::InstanceSpec::Reader instance) {
 
 } // namespace
 
+// The limits grow with the text, so that a small one cannot expand to much. libyaml takes quadratic time for
+// directives, which can only precede the content.
+outcome<json> read_backup_yaml(std::string_view yaml, const std::string& file) {
+  auto what = "The backup's " + file;
+  if (yaml.size() > backup_yaml_bytes_max) return fail(fault::too_large, what + " is larger than 64 MiB");
+  if (yaml.size() > small_yaml_bytes && (yaml[0] < 'a' || yaml[0] > 'z') && yaml[0] != '{' && !yaml.starts_with("---"))
+    return fail(fault::invalid, what + " is larger than 1 MiB, and does not start with a key");
+  yaml_limits limits{.bytes = std::max(yaml.size(), small_yaml_bytes),
+                     .nodes = std::clamp(yaml.size() / 8, yaml_nodes_min, yaml_nodes_max),
+                     .nesting = 12};
+  auto all = json_of_yaml(yaml, what, limits);
+  if (all && has_overlong_list(*all))
+    return fail(fault::too_large, what + " lists more than " + std::to_string(backup_snapshots_max) + " snapshots");
+  return all;
+}
+
 std::string present_key_name(const std::string& key) {
   auto at =
       std::find_if(std::begin(renamed_keys), std::end(renamed_keys), [&](auto& row) { return row.before == key; });
@@ -233,7 +258,7 @@ outcome<backup_description> instance_described(const json& given) {
   if (!spec) return tl::unexpected{spec.error()};
   out.instance = with_notes(*spec, notes_in(part(config, "volume")));
   auto notes = notes_by_name(part(config, "volume_snapshots"));
-  auto snapshots = part(config, "snapshots");
+  const auto& snapshots = part(config, "snapshots");
   if (!snapshots.is_null() && !snapshots.is_array())
     return fail(fault::invalid, "The backup's snapshots are not a list");
   for (auto& each : snapshots) {
@@ -249,7 +274,7 @@ outcome<backup_description> instance_described(const json& given) {
 }
 
 outcome<backup_index> parse_backup_index(std::string_view yaml) {
-  auto all = json_of_yaml(yaml, "The backup's index.yaml", limits);
+  auto all = read_backup_yaml(yaml, "index.yaml");
   if (!all) return tl::unexpected{all.error()};
   auto type = word(*all, "type");
   if (type != "container" && type != "virtual-machine" && !type.empty())
@@ -263,7 +288,7 @@ outcome<backup_index> parse_backup_index(std::string_view yaml) {
     return fail(fault::invalid, "The backup's index has two types for its instance");
   backup_index out{word(*all, "name"), word(*all, "pool"), word(*all, "backend"), flag(*all, "optimized"),
                    std::move(*what)};
-  auto config = part(*all, "config");
+  const auto& config = part(*all, "config");
   if (out.optimized)
     out.idmaps = idmaps_in(part(config, config.contains("container") ? "container" : "instance"),
                            part(config, "snapshots"), "volatile.last_state.idmap");
@@ -277,7 +302,7 @@ outcome<backup_index> parse_backup_index(std::string_view yaml) {
 
 outcome<void> check_streams(std::string_view yaml) {
   if (yaml.empty()) return {};
-  auto all = json_of_yaml(yaml, "The backup's optimized_header.yaml", limits);
+  auto all = read_backup_yaml(yaml, "optimized_header.yaml");
   if (!all) return tl::unexpected{all.error()};
   auto subvolumes = part(*all, "subvolumes");
   if (!subvolumes.is_array()) return fail(fault::invalid, "The backup's optimized_header.yaml lists no subvolumes");
@@ -288,7 +313,7 @@ outcome<void> check_streams(std::string_view yaml) {
 }
 
 outcome<backup_description> parse_backup_description(std::string_view yaml) {
-  auto all = json_of_yaml(yaml, "The backup's backup.yaml", limits);
+  auto all = read_backup_yaml(yaml, "backup.yaml");
   if (!all) return tl::unexpected{all.error()};
   return instance_described(*all);
 }
@@ -347,7 +372,8 @@ backup_texts describe_backup(const snapshot& records, schema::InstanceSpec::Read
 
 outcome<volume_index> volume_described(const json& given) {
   auto config = in_version_1(given, true);
-  auto volume = part(config, "volume"), snapshots = part(config, "volume_snapshots");
+  const auto& volume = part(config, "volume");
+  const auto& snapshots = part(config, "volume_snapshots");
   if (!volume.is_object()) return fail(fault::invalid, "The backup does not say which volume it holds");
   if (!snapshots.is_null() && !snapshots.is_array())
     return fail(fault::invalid, "The backup's snapshots are not a list");
@@ -364,7 +390,7 @@ outcome<volume_index> volume_described(const json& given) {
 }
 
 outcome<volume_index> parse_volume_index(std::string_view yaml) {
-  auto all = json_of_yaml(yaml, "The backup's index.yaml", limits);
+  auto all = read_backup_yaml(yaml, "index.yaml");
   if (!all) return tl::unexpected{all.error()};
   if (word(*all, "type") != "custom")
     return fail(fault::invalid, "The backup is not of a custom volume: import it as an instance");

@@ -30,6 +30,9 @@ struct backup_index {
   config_map idmaps = {}; // of shifted trees, by snapshot; "": the instance
 };
 
+/// One of a backup's YAML files, which is untrusted. These are the only limits, and an export checks them too.
+outcome<nlohmann::json> read_backup_yaml(std::string_view yaml, const std::string& file);
+
 /// fault::invalid with what is wrong; fault::unsupported for what is no instance's. What only shows the state of the
 /// server that wrote it is left out, volatile.* keys among it (but the cards' addresses).
 outcome<backup_index> parse_backup_index(std::string_view yaml);

@@ -1,5 +1,6 @@
 #include "backends/image/helper_call.hpp"
 
+#include "backends/image/backup_limits.hpp"
 #include "backends/image/unpack_rules.hpp"
 #include "backends/program_start.hpp"
 #include "messages/try.hpp"
@@ -21,7 +22,7 @@
 namespace troupe {
 namespace {
 
-constexpr size_t heard_max = 4 << 20; // bytes the helper may say in all
+constexpr size_t heard_max = backup_yaml_bytes_max + (8 << 20); // bytes the helper may say in all
 constexpr size_t line_max = 4096;
 constexpr size_t complaint_max = 1024;
 constexpr size_t block_size = 1 << 20; // of the output
@@ -243,7 +244,7 @@ outcome<void> helper_call::obey(std::string_view line, const progress_sink& prog
     case 'v':
       return take_number(rest, findings_.disk_size) ? outcome<void>{} : nonsense();
     case 'm':
-      if (!take_number(rest, first) || first > metadata_size_max) return nonsense();
+      if (!take_number(rest, first) || first > backup_yaml_bytes_max) return nonsense();
       findings_.text.clear();
       text_left_ = first;
       return {};

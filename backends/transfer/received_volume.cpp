@@ -1,5 +1,6 @@
 #include "backends/transfer/received_volume.hpp"
 
+#include "backends/image/backup_limits.hpp"
 #include "backends/image/image_files.hpp"
 #include "backends/image/unpack_rules.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
@@ -61,8 +62,8 @@ outcome<std::optional<std::string>> settle_received(const std::string& directory
   struct stat facts {};
   if (!file || fstat(file.get(), &facts) != 0 || !S_ISREG(facts.st_mode))
     return fail(fault::invalid, "The backup.yaml is not a regular file");
-  if (static_cast<uint64_t>(facts.st_size) > metadata_size_max)
-    return fail(fault::too_large, "The backup.yaml is larger than 1 MiB");
+  if (static_cast<uint64_t>(facts.st_size) > backup_yaml_bytes_max)
+    return fail(fault::too_large, "The backup.yaml is larger than 64 MiB");
   std::string text(static_cast<size_t>(facts.st_size), '\0');
   auto got = read_at(file, 0, text.data(), text.size());
   if (!got) return tl::unexpected{got.error()};

@@ -7,6 +7,7 @@
 #include "backends/storage/root_disk.hpp"
 #include "backends/storage/tpm_state.hpp"
 #include "backends/storage/volume_tree.hpp"
+#include "gateway/http/http_server.hpp"
 #include "gateway/migration/disk_session.hpp"
 #include "gateway/migration/disk_streams.hpp"
 #include "gateway/migration/rounds.hpp"
@@ -130,7 +131,16 @@ std::string index_of(const outgoing& what, const transfer_header& offer) {
                                     {"VolumeSnapshots", snapshots}}}});
 }
 
+// A websocket closes if a message does not fit into its queue, and that would look like the other server's fault.
+outcome<void> check_description_fits(const std::string& message) {
+  constexpr size_t frame_bytes = 1 << 10;
+  if (message.size() + frame_bytes <= http_limits{}.websocket_queue_bytes) return {};
+  return fail(fault::too_large, "The settings of the snapshots exceed the 8 MiB that a migration can send. Delete "
+                                "snapshots, copy without them, or use an export");
+}
+
 outcome<void> send_index(message_channel& data, std::string index) {
+  TRY(check_description_fits(index));
   if (!data.send(std::move(index)) || !data.end_part())
     return fail(fault::backend_failed, "The other server has closed the connection");
   auto answer = data.receive_part(header_time, answer_bytes_max);
@@ -409,7 +419,10 @@ outcome<transfer_header> send_volumes(transfer_link& to, const outgoing& what, c
                                       const send_report& report) {
   auto& control = to.control();
   auto offer = TRY(offer_of(what));
-  if (!control.send(encode(offer))) return fail(fault::backend_failed, "The other server has closed the connection");
+  auto encoded = encode(offer);
+  TRY(check_description_fits(encoded));
+  if (!control.send(std::move(encoded)))
+    return fail(fault::backend_failed, "The other server has closed the connection");
   auto reply = control.receive(header_time);
   if (!reply) return tl::unexpected{reply.error()};
   auto answer = decode_header(reply->data);

@@ -300,7 +300,7 @@ TEST_CASE("two indexes are refused, and one that is a link is not read") {
   CHECK_THAT(s.take(twice).error().message, has_text("more than one"));
   auto link = file_of(pack({link_to("backup/index.yaml", "/etc/shadow")}));
   CHECK_THAT(read_backup_index(link, nullptr).error().message, has_text("not a regular file"));
-  auto large = file_of(pack({{"backup/index.yaml", AE_IFREG, std::string(2 << 20, ' ')}}));
+  auto large = file_of(pack({{"backup/index.yaml", AE_IFREG, std::string(65 << 20, ' ')}}));
   CHECK(read_backup_index(large, nullptr).error().code == fault::too_large);
 }
 

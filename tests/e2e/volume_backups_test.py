@@ -1,5 +1,6 @@
 """Backups of custom volumes: exported and imported by the stock client, kept on the server, and hostile ones. See docs/how-to/backups.md."""
 
+import gzip
 import json
 import os
 import tarfile
@@ -197,6 +198,36 @@ class OnBtrfs(VolumeBackups, DaemonTest):
     def setUpClass(cls):
         super().setUpClass()
         cls.daemon.lxc("storage", "create", "second", "dir")
+
+    def test_an_index_above_one_mebibyte_is_imported(self):
+        archive, notes = self.daemon.home / "large.tar", "user.notes=" + "x" * 100_000
+        volume, instance = self.volume("notes", notes), self.daemon.name("notes")
+        self.daemon.troupe("create", "busybox", instance, "-c", notes)
+        self.daemon.troupe("file", "push", "-", f"{instance}/root/file", stdin="kept")
+        self.write(volume, "kept")
+        for _ in range(11):
+            self.assertEqual(self.daemon.outcome("POST", f"{self.path(volume)}/snapshots", {}), (200, ""))
+        for _ in range(6):
+            self.assertEqual(self.daemon.outcome("POST", f"/1.0/instances/{instance}/snapshots", {}), (200, ""))
+        for options in ((), ("--optimized-storage",)):
+            self.daemon.troupe("storage", "volume", "export", "default", volume, archive, *options)
+            volume = self.new_name("notes")
+            self.daemon.troupe("storage", "volume", "import", "default", archive, volume)
+            self.assertEqual((self.read(volume), len(self.daemon.get(f"{self.path(volume)}/snapshots"))), ("kept", 11))
+            self.daemon.troupe("export", instance, archive, *options)
+            self.daemon.delete(instance)
+            self.daemon.lxc("import", archive)
+            self.assertEqual(self.daemon.lxc_out("file", "pull", f"{instance}/root/file", "-"), "kept")
+            self.assertEqual(len(self.daemon.get(f"/1.0/instances/{instance}/snapshots")), 6)
+        self.daemon.delete(instance)
+
+    def test_a_large_hostile_index_is_refused(self):
+        aliases = b"a: &a " + b"x" * (2 << 20) + b"\nb: [" + b"*a," * 1000 + b"]"
+        directives = b"".join(b"%%TAG !t%d! x\n" % number for number in range(200_000))
+        for index, why in ((b"a" * (65 << 20), "larger than 64 MiB"), (b"a: [" + b"0," * (1 << 20), "too many values"),
+                           (aliases, "aliases are expanded"), (directives, "does not start with a key"),
+                           (b"snapshots: [" + b"s," * 20_000 + b"]", "more than 16384 snapshots")):
+            self.assertIn(why, self.post(gzip.compress(archive([("backup/index.yaml", index)]), 1))[1])
 
 
 class OnDir(VolumeBackups, DaemonTest):

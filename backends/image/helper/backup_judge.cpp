@@ -1,5 +1,6 @@
 #include "backends/image/helper/backup_judge.hpp"
 
+#include "backends/image/backup_limits.hpp"
 #include "backends/storage/boot_files.hpp"
 #include "backends/storage/tpm_state.hpp"
 
@@ -119,7 +120,7 @@ outcome<std::optional<entry_judge::verdict>> backup_judge::take_text(std::string
                                                                      const archive_entry_facts& entry) {
   auto& seen = path == wanted_ ? text_seen_ : index_seen_;
   if (entry.kind != entry_kind::file) return fail(fault::invalid, "\"" + path + "\" is not a regular file");
-  if (entry.size > metadata_size_max) return fail(fault::too_large, "\"" + path + "\" is larger than 1 MiB");
+  if (entry.size > backup_yaml_bytes_max) return fail(fault::too_large, "\"" + path + "\" is larger than 64 MiB");
   if (std::exchange(seen, true)) return fail(fault::invalid, "The backup has more than one \"" + path + "\"");
   if (path != wanted_) return std::nullopt;
   return verdict{{std::move(path), {}, false}, &text_};

@@ -1,4 +1,5 @@
 #include "backends/image/helper/stream_judge.hpp"
+#include "backends/image/backup_limits.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -39,7 +40,7 @@ outcome<std::optional<entry_judge::verdict>> stream_judge::judge(const archive_e
     return fail(fault::unsupported,
                 "The backup contains files that its index does not list (nested subvolumes, perhaps)");
   if (entry.kind != entry_kind::file) return fail(fault::invalid, "\"" + *path + "\" is not a regular file");
-  if (header && entry.size > metadata_size_max) return fail(fault::too_large, "The backup's header is too large");
+  if (header && entry.size > backup_yaml_bytes_max) return fail(fault::too_large, "The backup's header is too large");
   if (std::exchange(known ? named->seen : index ? index_seen_ : text_seen_, true))
     return fail(fault::invalid, "The backup has more than one \"" + *path + "\"");
   if (index) return std::nullopt;

@@ -1,5 +1,6 @@
 #include "backends/image/helper/tree_sink.hpp"
 
+#include "backends/image/backup_limits.hpp"
 #include "backends/image/qcow2_header.hpp"
 #include "backends/storage/boot_files.hpp"
 #include "backends/storage/tpm_state.hpp"
@@ -46,7 +47,7 @@ outcome<void> emit(tree_sink& sink, entry_kind kind, const placement& at, const 
 outcome<void> check_sink::begin_file(const placement& at, uint64_t size) {
   in_text_ = at.path == wanted_;
   in_disk_ = at.path == root_disk_name;
-  if (in_text_) text_.assign(std::min(size, metadata_size_max), '\0');
+  if (in_text_) text_.assign(std::min(size, backup_yaml_bytes_max), '\0');
   if (in_disk_) {
     disk_size_ = size;
     disk_head_.assign(std::min<uint64_t>(size, qcow2_head_size), '\0');
