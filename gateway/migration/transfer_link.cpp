@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstring>
 #include <thread>
+#include <utility>
 
 namespace troupe {
 namespace {
@@ -111,7 +112,7 @@ bool transfer_link::accept(const std::vector<std::string>& disks) {
 
 void transfer_link::refuse(const error& why) {
   std::lock_guard guard{lock_};
-  if (control_) control_->send(encode_verdict(why_ ? *why_ : why));
+  if (control_ && !std::exchange(has_refused_, true)) control_->send(encode_verdict(why_ ? *why_ : why));
 }
 
 void transfer_link::interrupt() {

@@ -82,6 +82,7 @@ private:
   std::function<void()> on_end_;
   std::shared_ptr<cancel_token> disk_thread_;
   bool reports_ = false, is_interrupted_ = false;
+  bool has_refused_ = false; // a second refusal would hide the cause
 };
 
 } // namespace troupe
