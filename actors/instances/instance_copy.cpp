@@ -10,6 +10,7 @@
 #include "actors/records/instance_records.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/project_shares.hpp"
+#include "actors/records/refresh_guard.hpp"
 #include "actors/storage/pools.hpp"
 #include "backends/instance/qemu/guest_hardware.hpp"
 #include "messages/may_read.hpp"
@@ -100,6 +101,7 @@ outcome<original> find_original(const snapshot& records, const header& head, sch
   if (is_tenant(head.who)) TRY(check_not_suspended(records, project));
   if (auto here = check_not_elsewhere(records, in_project(project, name)); !here) return tl::unexpected{here.error()};
   original found;
+  found.instance = {table::instances, in_project(project, name)};
   spec->read([&](schema::InstanceSpec::Reader s) {
     found.pool = text(s.getPool());
     found.base_image = get(to_map(s.getConfig()), "volatile.base_image");
@@ -208,7 +210,10 @@ outcome<std::shared_ptr<saga>> plan_refresh(const instance_data& me, const envel
       if (is_exclusive_disk(device))
         return fail(fault::unsupported,
                     "A refresh would leave out the exclusive disk \"" + name + "\"; make a new copy");
+    refresh_source known{id_of_record(records, from->instance).id, dates_of_snapshots(records, from->instance)};
+    TRY(check_refresh_source(records, {table::instances, me.id()}, known));
     auto& plan = *begun->plan;
+    plan.commit.writes.push_back(record_original({table::instances, me.id()}, known.id));
     plan.commit.writes.push_back(put_record(me, with_recorded_idmap(begun->record, from->disk_idmap)));
     copy_at_rest(plan, from->runs, copy_step(begun->pool, begun->volume, from->pool, from->volume, begun->size));
     bool whole = view(source.getSource()).find('/') == std::string_view::npos;

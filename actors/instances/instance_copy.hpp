@@ -23,6 +23,7 @@ struct original {
   device_map devices;
   volume_notes notes;
   int64_t taken_at = -1; // if it is a snapshot
+  record_key instance;   // also of a snapshot
 };
 
 /// What `source` names: "c1" or "c1/snap0", in its own project or the caller's. What the caller may not see is not

@@ -8,6 +8,7 @@
 #include "actors/projects/instance_admission.hpp"
 #include "actors/projects/project_claims.hpp"
 #include "actors/records/member_parts.hpp"
+#include "actors/records/refresh_guard.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "backends/instance/qemu/guest_hardware.hpp"
 #include "messages/try.hpp"
@@ -67,6 +68,11 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
   auto records = me.with.db.read();
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
   if (!spec) return fail(fault::not_found, "Instance not found");
+  // The update of an application has just kept the root disk in a snapshot.
+  if (is_delete_protected(records, {table::instances, me.id()}) &&
+      parent_kind(records, *request.head) != "instance.update-image")
+    return fail(fault::forbidden,
+                "Instance is protected from being deleted (security.protection.delete), so it cannot be rebuilt");
   if (!is_down(me)) return fail(fault::wrong_state, "A running instance cannot be rebuilt; stop it first");
   return request.body.read([&](schema::RebuildInstance::Reader post) -> outcome<std::shared_ptr<saga>> {
     auto type = view(post.getSource().getType());
@@ -104,6 +110,7 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
         plan->commit.writes.push_back(
             image_used(it->records, it->project.home_of(feature::images), image->fingerprint));
       plan->commit.events.push_back(lifecycle_event(*request.head, "instance", me.name, "instance-rebuilt", me.url()));
+      plan->commit.writes.push_back(record_original({table::instances, me.id()}, ""));
       add_replacement(*plan, me, pool, fresh);
       return plan;
     });

@@ -206,6 +206,8 @@ outcome<std::shared_ptr<saga>> plan_receive_again(const instance_data& me,
     plan.may_cancel = true;
     plan.input = std::make_shared<const spec_record>(begun->record); // the sender adds its ID map
     plan.before.push_back(receive_step(whom, begun->pool, begun->volume, begun->size, with_snapshots, me.key()));
+    if (auto config = to_map(post.getConfig()); is_uuid(config["volatile.uuid"]))
+      plan.before.back().args.emplace("source_uuid", config["volatile.uuid"]);
     plan.after.push_back(settle_step(whom, begun->pool, false, snapshots_of(me.with.db.read(), me.project, me.name)));
     return begun->plan;
   });

@@ -4,6 +4,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/records/project_shares.hpp"
+#include "actors/records/refresh_guard.hpp"
 #include "actors/storage/pools.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_plans.hpp"
@@ -53,6 +54,8 @@ outcome<void> volume_source::complete(saga& plan, const snapshot& records, const
     if (auto record = find_volume(now, source)) TRY(check_not_server_volume(*record));
     return batch{};
   });
+  auto id = id_of_record(records, {table::custom_volumes, place.key()}).id;
+  plan.commit.writes.push_back(record_original({table::custom_volumes, target.key()}, id));
   return with_snapshots ? copy_snapshots(plan, records, place, target) : outcome<void>{};
 }
 
@@ -116,6 +119,9 @@ outcome<std::shared_ptr<saga>> plan_volume_refresh(const snapshot& records,
     add_volume_event(*plan, where, "storage-volume-updated");
     return plan;
   }
+  record_key source{table::custom_volumes, from.place.key()};
+  TRY(check_refresh_source(records, {table::custom_volumes, where.key()},
+                           {id_of_record(records, source).id, dates_of_snapshots(records, source)}));
   plan->before.push_back(from.copy_to(where.pool, copy, config));
   add_volume_event(*plan, where, "storage-volume-updated", {{"refreshed_from", from.place.url()}});
   TRY(from.complete(*plan, records, where));

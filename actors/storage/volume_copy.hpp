@@ -15,7 +15,8 @@ struct volume_source {
 
   /// The step that copies it to a volume with that config.
   saga_step copy_to(const std::string& pool, const std::string& target, const config_map& wanted) const;
-  /// Adds the copies of its snapshots, and fails the commit if the server has taken the source for its files meanwhile.
+  /// Adds the copies of its snapshots and the record of the original. Fails the commit if the server has taken the
+  /// source for its files meanwhile.
   outcome<void> complete(saga& plan, const snapshot& records, const volume_place& target) const;
 };
 

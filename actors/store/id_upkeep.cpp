@@ -2,6 +2,7 @@
 
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/record_changes.hpp"
+#include "actors/records/refresh_guard.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "runtime/base/uuid.hpp"
 #include "runtime/log.hpp"
@@ -37,6 +38,7 @@ public:
         by_path_.emplace(one.former_address().path,
                          subject{one.former_address().project, {one.where, one.from}, it, true});
       if (is_final) add_writes(one, it, erased, stored);
+      if (is_final) follow_original(one, erased, stored);
       if (!is_final && one.from.empty()) stored.push_back(put_id({one.where, one.to}, it));
     }
     for (auto& event : change_.events)
@@ -71,6 +73,15 @@ private:
     stored.push_back(put_id({one.where, one.to}, it));
     if (one.from != one.to || !record_with_id(records_, it.id))
       stored.push_back(put_place_of_id({one.where, one.to}, it.id));
+  }
+
+  void follow_original(const record_change& one, std::vector<write>& erased, std::vector<write>& stored) const {
+    if (one.from.empty() || one.from == one.to) return;
+    auto key = original_key({one.where, one.from});
+    auto original = records_.get(table::counters, key);
+    if (!original) return;
+    erased.push_back(erase(table::counters, key));
+    if (!one.to.empty()) stored.push_back(record_original({one.where, one.to}, std::string{*original}));
   }
 
   // The event's project is that of the request, which may inherit the resource or move it to another one.

@@ -1,10 +1,12 @@
 #include "actors/instances/recorded_idmap.hpp"
 #include "actors/operations/tenant_admission.hpp"
 #include "actors/records/instance_records.hpp"
+#include "actors/records/refresh_guard.hpp"
 #include "actors/storage/volume_transfer.hpp"
 #include "gateway/migration/volume_receiver.hpp"
 #include "messages/json_read.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/uuid.hpp"
 
 #include <nlohmann/json.hpp>
 
@@ -25,15 +27,30 @@ std::string name_of_taken(const snapshot_record& taken) {
   return taken.read([](auto s) { return text(s.getName()); });
 }
 
+// Refuses to refresh a protected target from an unrelated source; a replication job has stricter checks of its own.
+// Returns the record of the original, unless this is a move within the cluster.
+outcome<std::vector<write>> admit_sender(const snapshot& records, const step_act& act, const record_key& target,
+                                         const transfer_header& offer) {
+  if (is_true(act.arg("same"))) return std::vector<write>{};
+  refresh_source source{is_uuid(offer.source) ? offer.source : "", {}, std::string{act.arg("source_uuid")}};
+  for (const auto& one : offer.snapshots) source.snapshots.emplace(one.name, one.created_at);
+  if (!act.arg("base").empty() && !parent_kind(records, *act.head).starts_with("replication_job."))
+    TRY(check_refresh_source(records, target, source));
+  return std::vector{record_original(target, source.id)};
+}
+
 outcome<batch> receive_known_volume(transfer_link& from, store& db, storage_driver& driver, const step_act& act,
                                     const receive_context& context) {
   volume_work at{db, std::string{act.arg("pool")}, driver, act.operation()};
   volume_receiver receiver{from, at, act.step(), context, act.head->who};
-  auto offers = TRY(receiver.read_offer()).snapshots;
+  auto offered = TRY(receiver.read_offer());
+  const auto& offers = offered.snapshots;
   if (!act.arg("disk_holder").empty()) {
     TRY(receiver.answer({}, {}));
     return receiver.receive({}).map([] { return batch{}; });
   }
+  auto original =
+      TRY(admit_sender(db.read(), act, {table::custom_volumes, transferred_volume(act.step()).key()}, offered));
   auto kept = TRY(validate_volume_offer(db.read(), act.step(), offers));
   std::vector<std::string> wanted;
   for (auto& offer : offers)
@@ -46,6 +63,7 @@ outcome<batch> receive_known_volume(transfer_link& from, store& db, storage_driv
   auto& described = index.contains(list) ? index[list] : none;
   auto snapshots = TRY(plan_received_snapshots(db.read(), act, offers, kept, described));
   TRY(receiver.receive(snapshots.volumes));
+  std::ranges::move(original, std::back_inserter(snapshots.commit.writes));
   return std::move(snapshots.commit);
 }
 
@@ -57,6 +75,8 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   volume_work at{db, std::string{act.arg("pool")}, driver, act.operation()};
   volume_receiver receiver{from, at, step, context, act.head->who};
   auto offer = TRY(receiver.read_offer());
+  auto original =
+      TRY(admit_sender(db.read(), act, {table::instances, in_project(act.arg("project"), act.arg("name"))}, offer));
   auto taken = act.arg("disk_holder").empty() ? TRY(judge_offer(db.read(), step, offer.snapshots))
                                               : std::vector<snapshot_record>{};
   std::vector<std::string> wanted;
@@ -81,8 +101,8 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
     each = with_notes(each, notes.snapshots[name_of_taken(each)]);
   }
   TRY(receiver.receive(snapshots));
-  return received{std::move(taken), std::move(offer.snapshots), std::move(notes.own), std::move(offer.machine),
-                  receiver.idmap_of("")};
+  return received{std::move(taken),         std::move(offer.snapshots), std::move(notes.own),
+                  std::move(offer.machine), receiver.idmap_of(""),      std::move(original)};
 }
 
 // A volume that follows a running VM begins with its description, which a member of the same cluster does not need.

@@ -115,6 +115,7 @@ struct received {
   volume_notes notes;
   std::string machine; // that is still on its way, as it was described
   std::string idmap;
+  std::vector<write> original; // for the commit: see refresh_guard.hpp
 };
 /// Receives the volumes of that step (actors/instances/instance_receive.hpp). The sender is not told of the success
 /// yet.

@@ -401,6 +401,7 @@ outcome<step_result> transfers::receive(const step_act& act, storage_driver& dri
   if (!came->machine.empty()) expect(act, link, std::move(came->machine));
   step_result out;
   out.more = received_snapshots(with_.db.read(), *act.head, act.step(), came->snapshots, came->offers);
+  std::ranges::move(came->original, std::back_inserter(out.more.writes));
   if (auto spec = input_of<spec_record>(act)) {
     auto record = with_recorded_idmap(*spec, came->idmap);
     if (act.arg("base").empty() && !came->notes.empty()) record = with_notes(record, came->notes); // not in a refresh

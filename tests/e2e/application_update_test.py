@@ -45,7 +45,9 @@ class Updates(RegistryTest):
         self.release(3, Volumes={"/data": {}, "/more": {}})
         self.assertIn("have changed since the plan", self.refusal("update", self.name, "--plan", plan.split()[-1]))
         self.assertEqual(self.state(), "1 user: 1")
+        self.daemon.troupe("config", "set", self.name, "security.protection.delete=true")  # its snapshot keeps the root disk
         self.daemon.troupe("update", self.name, "--yes")
+        self.daemon.troupe("config", "unset", self.name, "security.protection.delete")
         self.assertEqual(self.state(), "3 user: 1 3")
         self.assertIn("volume-more", self.instance(self.name)["devices"])
         self.assertIn("instance-image-updated", dict(self.events(self.name)))
