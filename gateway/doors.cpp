@@ -39,10 +39,17 @@ auto move_in_turn(caf::event_based_actor* self, services& with, const Step& step
   });
 }
 
+outcome<void> serve_view(const step_act& act) {
+  auto taken = input_of<std::shared_ptr<source_view>>(act);
+  if (!taken) return fail(fault::internal, "The view of the instance no longer exists");
+  (*taken)->serve(act.operation());
+  return {};
+}
+
 step_promise perform(caf::event_based_actor* self, services& with, transfers& moves, const step_act& act) {
   return move_in_turn(self, with, act, [&moves, act](storage_driver& driver) -> outcome<step_result> {
     if (act.kind() == "instance.receive") return moves.receive(act, driver);
-    TRY(moves.settle(act, driver));
+    TRY(act.kind() == "instance.serve" ? serve_view(act) : moves.settle(act, driver));
     return step_result{};
   });
 }
@@ -130,6 +137,8 @@ caf::behavior doors(caf::event_based_actor* self, services& with, tls_listeners&
       [&moves](const step_interrupt& stop) { moves.cancel(stop.operation()); },
       [&moves](const operation_ended& over) { moves.cancel(over.id()); }, // of one that sends: it was cancelled
       [self, &with, &listeners, &moves, partials](const step_undo& undo) -> answers<void> {
+        if (undo.kind() == "instance.serve") // it has nothing to undo, but its migrations must have ended
+          return in_turn(self, with, undo, [](const auto& promise) { promise.deliver(); });
         if (is_move(undo.step())) {
           partials->sweep_after();
           return move_in_turn(self, with, undo,

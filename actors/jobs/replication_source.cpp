@@ -5,7 +5,9 @@
 #include "messages/percent.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 #include "runtime/listen_address.hpp"
+#include "runtime/log.hpp"
 
 namespace troupe {
 
@@ -47,7 +49,10 @@ outcome<void> replication_source::choose_member(const std::string& name) {
 outcome<nlohmann::json> replication_source::call(const char* method, const std::string& target,
                                                  const nlohmann::json& body) const {
   if (run_->context.is_cancelled()) return job_cancelled();
-  member_rest_request request{method, target, body.is_null() ? "" : dump_json(body)};
+  return send({method, target, body.is_null() ? "" : dump_json(body)});
+}
+
+outcome<nlohmann::json> replication_source::send(const member_rest_request& request) const {
   if (is_own_cluster()) {
     awaited<outcome<std::string>> result;
     call_member_by_rest(run_->with, member_.id, request, result);
@@ -64,8 +69,11 @@ outcome<nlohmann::json> replication_source::call(const char* method, const std::
 
 outcome<void> replication_source::change(const char* method, const std::string& target,
                                          const nlohmann::json& body) const {
+  return await(TRY(call(method, target, body)));
+}
+
+outcome<void> replication_source::await(nlohmann::json operation) const {
   constexpr int succeeded = 200; // lower codes mean that it runs
-  auto operation = TRY(call(method, target, body));
   auto wait = "/1.0/operations/" + percent_encoded(operation.value("id", "")) + "/wait?timeout=5";
   while (operation.value("status_code", succeeded) < succeeded) operation = TRY(call("GET", wait));
   if (operation.value("status_code", 0) == succeeded) return {};
@@ -80,6 +88,24 @@ outcome<nlohmann::json> replication_source::offer(const std::string& url) const 
                         {"operation", server + "/1.0/operations/" + percent_encoded(operation.value("id", ""))},
                         {"secrets", operation.value("metadata", config_map{})},
                         {"certificate", certificate_}};
+}
+
+outcome<remote_view> replication_source::open_view(const std::string& url) const {
+  if (!has_extension(views_extension)) return remote_view{};
+  remote_view out{make_uuid_v4()};
+  auto operation = TRY(call("POST", out.url_of(url) + "&view-action=open", {{"migration", true}, {"live", false}}));
+  if (!operation.contains("id")) return remote_view{"none"};
+  if (operation.value("class", "") != "task") return remote_view{}; // an older member has offered a migration instead
+  out.omitted = operation.value("/metadata/omitted_volumes"_json_pointer, std::set<std::string>{});
+  auto ready = await(std::move(operation));
+  if (!ready) close_view(url, out);
+  return ready.map([&] { return out; });
+}
+
+void replication_source::close_view(const std::string& url, const remote_view& opened) const {
+  if (!opened.is_open()) return;
+  auto closed = send({"POST", opened.url_of(url) + "&view-action=close", R"({"migration":true,"live":false})"});
+  if (!closed) log().info("Job {}: the source's view was not closed: {}", run_->job.name, closed.error().message);
 }
 
 } // namespace troupe

@@ -151,14 +151,28 @@ outcome<void> replicator::replicate(const source_instance& of, const std::string
                       now_ns(),
                       had.tested_at};
   TRY(check_replicas(of));
-  for (const auto& volume : volumes_of(of)) {
-    if (!run_.is_dry) TRY(pull_volume(of, volume));
-    run_.report({"Storage volume " + volume.replica.key(), "replicate", id_on_source(volume.url)});
-  }
-  return run_.is_dry ? outcome<void>{} : pull_instance(of, state);
+  auto from = run_.is_dry ? remote_view{} : TRY(source_.open_view(of.url()));
+  bool has_views = run_.is_dry ? source_.has_extension(views_extension) : !from.name.empty();
+  if (!has_views && of.runs() && status != stopped_by_failover)
+    run_.report({"Instance " + key, "warning", state.source_id,
+                 "It runs on LXD or an older release, so its replica and volumes may not be from one instant"});
+  auto done = pull_all(of, state, from);
+  source_.close_view(of.url(), from);
+  return done;
 }
 
-outcome<void> replicator::pull_instance(const source_instance& of, const replica_state& state) {
+outcome<void> replicator::pull_all(const source_instance& of, const replica_state& state, const remote_view& from) {
+  for (const auto& volume : volumes_of(of)) {
+    bool is_omitted = from.omitted.contains(volume.source_pool + '/' + volume.replica.name);
+    if (!run_.is_dry) TRY(pull_volume(of, volume, is_omitted ? remote_view{} : from));
+    run_.report({"Storage volume " + volume.replica.key(), "replicate", id_on_source(volume.url),
+                 is_omitted ? "not from the same instant as its instance, because another member has it" : ""});
+  }
+  return run_.is_dry ? outcome<void>{} : pull_instance(of, state, from);
+}
+
+outcome<void> replicator::pull_instance(const source_instance& of, const replica_state& state,
+                                        const remote_view& from) {
   bool to_trash = TRY(check_instance(of)); // the volumes may have taken hours
   auto before = own_instance(run_.with.db.read(), replica_key(of));
   TRY(before ? grow_replica(run_, *before, of) : expect_replica(run_, replica_key(of)));
@@ -168,7 +182,7 @@ outcome<void> replicator::pull_instance(const source_instance& of, const replica
   settings["config"] = config;
   auto post = settings;
   post.update({{"name", replica_name(of)}, {"type", of.shown.value("type", "")}});
-  post["source"] = TRY(source_.offer(of.url()));
+  post["source"] = TRY(source_.offer(from.url_of(of.url())));
   post["source"]["refresh"] = before.has_value();
   auto request = TRY(message_from<schema::CreateInstance>(post));
   auto begun = TRY(TRY(peers())->receive({request, head_for(of.project, of.url(), to_trash)}));
@@ -311,7 +325,8 @@ std::vector<replicated_volume> replicator::volumes_of(const source_instance& of)
   return out;
 }
 
-outcome<void> replicator::pull_volume(const source_instance& of, const replicated_volume& volume) {
+outcome<void> replicator::pull_volume(const source_instance& of, const replicated_volume& volume,
+                                      const remote_view& from) {
   const auto& project = of.project;
   auto shown = TRY(source_.call("GET", volume.url));
   bool to_trash = TRY(check_volume(of, volume, shown));
@@ -340,7 +355,7 @@ outcome<void> replicator::pull_volume(const source_instance& of, const replicate
                       {"type", "custom"},
                       {"content_type", shown.value("content_type", "")},
                       {"config", config}};
-  post["source"] = TRY(source_.offer(volume.url));
+  post["source"] = TRY(source_.offer(from.url_of(volume.url)));
   post["source"]["refresh"] = before.has_value();
   auto request = TRY(message_from<schema::VolumesPost>(post));
   auto begun = TRY(TRY(peers())->receive(volume.replica.pool, {request, head_for(project, url, to_trash)}));

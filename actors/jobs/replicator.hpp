@@ -93,8 +93,9 @@ private:
   /// Checks the instance and all its volumes, so that a refusal leaves them consistent.
   outcome<void> check_replicas(const source_instance& of) const;
   outcome<void> check_settings(const source_instance& of) const;
-  outcome<void> pull_volume(const source_instance& of, const replicated_volume& volume);
-  outcome<void> pull_instance(const source_instance& of, const replica_state& state);
+  outcome<void> pull_all(const source_instance& of, const replica_state& state, const remote_view& from);
+  outcome<void> pull_volume(const source_instance& of, const replicated_volume& volume, const remote_view& from);
+  outcome<void> pull_instance(const source_instance& of, const replica_state& state, const remote_view& from);
   outcome<void> settle_replica(const source_instance& of, const replica_state& state, const nlohmann::json& settings);
 
   job_run& run_;

@@ -60,6 +60,8 @@ constexpr step_kind rows[] = {
      capnp::typeId<mail::PoolChangeStep>()}, // to that copy (after the commit)
     {"instance.adapt", role::instances, "restore the instance's previous configuration"},
     {"instance.receive", role::doors, "destroy the volumes", cuts}, // with depart and settle: also of custom volumes
+    {"instance.serve", role::doors, "", cuts,
+     capnp::typeId<mail::AcquireVolume>()}, // migrations read this copy, and those of the custom volumes
     {"instance.depart", role::moves,
      "keep the instance on this member, unless the target has received it"},           // to another member
     {"instance.close", role::instances, "allow access to the instance's files again"}, // before it departs
@@ -139,6 +141,7 @@ constexpr std::string_view sagas[] = {
     "instance.undelete",
     "instance.unfreeze",
     "instance.update",
+    "instance.view",
     "pool.create",
     "pool.delete",
     "pool.recover",

@@ -57,6 +57,21 @@ offered_snapshot offer_of_custom(schema::VolumeSnapshotSpec::Reader is) {
           .expires_at = is.getExpiresAt()};
 }
 
+bool has_view(const sending& what) { return !what.view.empty() && !is_no_view(what.view); }
+
+// Makes the migration send the view's copy. A refresh from the past must not renew the guard of a move, so it names no
+// parts.
+outcome<void> substitute_copy(const snapshot& records, source_view& taken, outgoing& what) {
+  record_key of{table::instances, in_project(what.project, what.name)};
+  if (what.custom) of = {table::custom_volumes, place_of(*what.custom).key()};
+  what.view_copy = TRY(taken.use(source_view::key_of(records, of)));
+  what.is_from_view = what.volume != *what.view_copy; // an ISO image is not copied
+  what.volume = *what.view_copy;
+  what.runs = false;
+  what.parts.clear();
+  return {};
+}
+
 // `is_attached`: it is sent with its running VM.
 outcome<outgoing> gather_custom(const services& with, const sending& what, bool is_attached = false) {
   auto records = with.db.read();
@@ -78,7 +93,7 @@ outcome<outgoing> gather_custom(const services& with, const sending& what, bool 
   }
   auto content = content_of(record);
   out.is_attached = is_attached;
-  if (!is_attached) TRY(check_of_one_moment(records, where, content, where.pool));
+  if (!is_attached && !has_view(what)) TRY(check_of_one_moment(records, where, content, where.pool));
   out.volume = volume_named(where.volume(content));
   out.runs = is_concurrent_pool(records, where.pool) || !running_users(records, where).empty();
   out.departs = records.get(table::counters, departure_mark(where.key())).has_value();
@@ -177,6 +192,8 @@ member_arrival arrival_of(const std::shared_ptr<const header>& head, const std::
 }
 
 outcome<outgoing> gather(const services& with, const sending& what) {
+  if (!what.view.empty() && (what.live || what.stop_late || !what.snapshot.empty()))
+    return fail(fault::invalid, "A view cannot be combined with a live migration, stop_late or a snapshot");
   if (!what.pool.empty()) return gather_custom(with, what);
   auto records = with.db.read();
   auto key = in_project(what.project, what.name);
@@ -230,7 +247,10 @@ outcome<outgoing> gather(const services& with, const sending& what) {
   if (!driver) return tl::unexpected{driver.error()};
   out.driver = std::move(*driver);
   out.pool = pool;
-  if (out.is_machine() && runs && !out.live() && what.snapshot.empty() && !out.driver->traits().snapshots)
+  bool is_read_in_use = out.runs && !out.live() && !has_view(what) && !out.driver->traits().snapshots;
+  if (is_read_in_use && is_no_view(what.view))
+    return fail(fault::busy, "The instance has started since its replication began; try again");
+  if (is_read_in_use && out.is_machine())
     return fail(fault::wrong_state, "The disk of a running virtual machine cannot be sent from a storage pool without "
                                     "native snapshots; stop it, or send a snapshot");
   return out;
@@ -285,10 +305,13 @@ migration_secrets send(door_context& context, const principal& who, const operat
   // A departure to another member holds the pins itself.
   send_order order{what.project, what.name, what.snapshot.empty(), out.departs && what.to.has_value()};
   order.custom = out.custom;
-  order.gather = [what, live, parts = out.parts](const services& with) {
+  auto taken = has_view(what) ? context.moves.views.find(what.view) : nullptr;
+  order.gather = [what, live, parts = out.parts, taken](const services& with) -> outcome<outgoing> {
+    if (!taken) return tl::unexpected{taken.error()};
     return gather(with, what).and_then([&](outgoing&& now) -> outcome<outgoing> {
       TRY(await_driver(with, now.pool));
       now.parts = parts; // the target has the settings that the client read before
+      if (*taken) TRY(substitute_copy(with.db.read(), **taken, now));
       if (now.live() == live) return std::move(now);
       return fail(fault::wrong_state, "The virtual machine has stopped or started in the meantime");
     });

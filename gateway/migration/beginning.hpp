@@ -20,6 +20,7 @@ struct sending {
   std::string pool = {};                        // of a custom volume; `project` is then the one that holds it
   bool stop_late = false;                       // a running container is stopped during the transfer
   principal who = {};                           // must be able to read the custom volumes of a running VM
+  std::string view = {};                        // the name of a source_view
 };
 outcome<sending> sending_of(const header& head, const std::string& name, schema::RenameInstance::Reader post);
 outcome<sending> sending_of(const header& head, const std::string& name, const std::string& snapshot,

@@ -50,7 +50,9 @@ outcome<stream_sources> volumes_for_streams(const outgoing& what) {
     if (!layout_of(what.kind()).is_instance && !streams->is_fixed(volume)) volume = TRY(what.driver->use_copy(id));
     out.push_back({offer.name, std::move(volume)});
   }
-  out.push_back({"", TRY(what.driver->use_copy(what.volume))});
+  bool is_sealed = what.is_from_view &&
+                   (layout_of(what.kind()).is_instance || streams->is_fixed(TRY(what.driver->use(what.volume))));
+  out.push_back({"", TRY(is_sealed ? what.driver->use(what.volume) : what.driver->use_copy(what.volume))});
   for (size_t i = 0; i < out.size(); ++i)
     if (auto fits = streams->check(out[i].volume, i > 0 ? &out[i - 1].volume : nullptr); !fits)
       return stream_sources{{}, fits.error().message};
@@ -320,7 +322,7 @@ outcome<void> send_by_rsync(const outgoing& what, const transfer_header& answer,
   if (!has_disk) return send_container(what, trees, session);
   if (what.is_attached && answer.mirrors) return {};
   if (what.live()) session.on_vanished = [] { return outcome<void>{}; }; // its disk and memory follow in another way
-  bool as_it_is = what.live() || what.is_attached || !what.driver->traits().snapshots; // else it may run
+  bool as_it_is = what.live() || what.is_attached || what.is_from_view || !what.driver->traits().snapshots;
   return send_machine_volume(what.kind(), as_it_is ? what.driver->use(what.volume) : what.driver->use_copy(what.volume),
                              session, features, !what.live(), data);
 }

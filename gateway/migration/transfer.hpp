@@ -64,10 +64,12 @@ struct outgoing {
   bool stops_late = false;         // a running container, before the last of its rounds
   bool is_attached = false;        // a custom volume that is sent with its running VM
   device_map devices = {};         // of a VM that runs on the way
+  bool is_from_view = false;       // `volume` is a temporary copy, which does not change
   bool wants_compression = false;
   uint64_t bandwidth = 0; // of such a VM, in bytes a second; 0: no limit
   /// The custom volume of one of those devices.
   std::function<outcome<outgoing>(const std::string& device)> volume_of = {};
+  std::shared_ptr<const volume_id> view_copy = {}; // keeps that temporary copy
   bool is_machine() const { return type == schema::InstanceType::VIRTUAL_MACHINE; }
   backup_kind kind() const { return kind_of_volume(volume, is_machine()); }
   bool live() const { return runner != nullptr; }

@@ -215,6 +215,7 @@ void transfers::stop() {
     all.swap(links_);
   }
   offered_.notify_all();
+  views.close_all();
   for (auto& [operation, link] : all) link->interrupt();
 }
 
@@ -255,6 +256,7 @@ void transfers::forget(const std::string& operation) {
 }
 
 void transfers::cancel(const std::string& operation) {
+  views.close_of(operation);
   if (auto link = find(operation)) link->end({fault::cancelled, "The operation was cancelled"});
 }
 

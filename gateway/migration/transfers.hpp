@@ -2,6 +2,7 @@
 
 #include "actors/operations/pins.hpp"
 #include "gateway/migration/partial_store.hpp"
+#include "gateway/migration/source_views.hpp"
 #include "gateway/migration/transfer.hpp"
 
 #include <atomic>
@@ -41,6 +42,8 @@ public:
   outcome<void> settle(const step_act& act, storage_driver& driver);
   /// See `partial_store::sweep`.
   std::optional<std::chrono::seconds> sweep_partials();
+
+  source_views views;
 
 private:
   class place; // among those that may run at once

@@ -119,6 +119,73 @@ class Replication(Pair):
         config = self.far.get("/1.0/storage-pools/default/volumes/custom/moved")["config"]
         self.assertEqual((self.read(name), config.get("backups.exclude"), config["snapshots.expiry"]), ("second", None, "1y"))
 
+    def test_a_running_container_and_its_volume_are_from_one_instant(self):
+        count = "while i=$((i + 1)); do for f in /data/file /root/a /root/z; do printf %09d $i 1<>$f; done; usleep 2000; done"
+        self.near.lxc("storage", "create", "plain", "dir", "size=128MiB")
+        names = {pool: self.name(f"instant-{pool}") for pool in ("default", "plain")}
+        for pool, name in names.items():
+            self.near.lxc("launch", "busybox", name, "--storage", pool)
+            self.attach_new_volume(name, f"log-{pool}", "", pool)
+            self.near.exec(name, "sh", "-c", f"head -c 3000000 /dev/urandom >/root/m; setsid sh -c '{count}' >/dev/null 2>&1 </dev/null &")
+        self.job("instant-*")
+        self.far.troupe("replication-job", "set", "standby", "pool=default")
+
+        def counters(pool):
+            return [int(self.volume_file(self.far, f"log-{pool}").read_text()), *(int(self.read(names[pool], f"root/{file}")) for file in "az")]
+
+        for _ in range(2):
+            self.replicate()
+            for pool in names:
+                first, second, last = counters(pool)
+                self.assertTrue(last + 1 >= first >= second >= last, (pool, first, second, last))
+                self.assertEqual(self.near.exec(names[pool], "echo", "runs").stdout, "runs\n")
+                eventually(lambda: not list((self.near.dir / "storage-pools" / pool).glob("custom/backup-*")), "the end of the copies")
+        before = counters("plain")
+        self.near.exec(names["plain"], "sh", "-c", "head -c 55000000 /dev/zero >/root/large; sync /root/large")
+        self.assertIn("no space for the temporary copy", self.refusal())
+        self.assertEqual(counters("plain"), before)
+
+    def test_a_protected_instance_is_refreshed_only_from_its_original(self):
+        original, other, copy = self.stopped("original"), self.stopped("other", "unrelated"), self.name("copy")
+        self.near.troupe("copy", original, "unnamed")
+        self.near.troupe("rename", "unnamed", copy)
+        self.copy(original)
+        self.near.lxc("snapshot", original, "one")
+        for daemon, name in ((self.near, original), (self.near, copy), (self.far, original)):
+            daemon.lxc("config", "set", name, "security.protection.delete=true")
+            self.addCleanup(daemon.lxc, "config", "unset", name, "security.protection.delete")
+        self.write(original, "second")
+        self.near.troupe("copy", original, copy, "--refresh")
+        self.copy(original, "--refresh")
+        self.write(original, "third")
+        refused = [self.near.troupe("rebuild", "busybox", copy, check=False),
+                   self.near.troupe("copy", other, copy, "--refresh", check=False),
+                   self.near.lxc("copy", copy, original, "--refresh", check=False),
+                   *(self.lxc("copy", f"near:{other}", f"far:{original}", "--refresh", "--mode", mode, check=False) for mode in ("pull", "push", "relay"))]
+        for each in refused:
+            self.assertIn("security.protection.delete", each.stderr)
+        self.assertEqual([(self.read(name, daemon=daemon), self.snapshots(name, daemon)) for daemon, name in ((self.near, original), (self.near, copy), (self.far, original))],
+                         [("third", ["one"]), ("second", ["one"]), ("second", ["one"])])
+
+    def test_a_protected_volume_without_a_recorded_original_needs_a_shared_snapshot(self):
+        name, archive = self.stopped("shared"), self.near.home / "kept.tar"
+        self.attach_new_volume(name, "kept", "first")
+        self.near.lxc("storage", "volume", "create", "default", "sibling")
+        self.near.lxc("storage", "volume", "attach", "default", "sibling", name, "/sibling")
+        self.assertEqual(self.near.outcome("POST", f"/1.0/instances/{name}/snapshots", {"disk_volumes_mode": "all-exclusive"}), (200, ""))
+        self.near.lxc("storage", "volume", "snapshot", "default", "kept", "own")
+        self.near.lxc("storage", "volume", "export", "default", "kept", archive)
+        self.volume_file(self.near, "kept").write_text("second")
+        for remote, daemon in (("near", self.near), ("far", self.far)):
+            daemon.lxc("storage", "volume", "import", "default", archive, "imported")
+            daemon.lxc("storage", "volume", "set", "default", "imported", "security.protection.delete=true")
+            self.addCleanup(daemon.lxc, "storage", "volume", "unset", "default", "imported", "security.protection.delete")
+            refresh = lambda source, **more: self.lxc("storage", "volume", "copy", f"near:default/{source}", f"{remote}:default/imported", "--refresh", **more)
+            self.assertIn("security.protection.delete", refresh("sibling", check=False).stderr)
+            self.assertEqual(self.volume_file(daemon, "imported").read_text(), "first")
+            refresh("kept")
+            self.assertEqual(self.volume_file(daemon, "imported").read_text(), "second")
+
     def test_a_drill_leaves_the_replica_as_it_is_and_the_source_shows_both(self):
         name = self.stopped("tried")
         self.attach_new_volume(name, "tried", "first")

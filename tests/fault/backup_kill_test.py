@@ -3,6 +3,7 @@
 import pathlib
 import sys
 import unittest
+import uuid
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "e2e"))
 
@@ -68,6 +69,16 @@ class BackupKillTest(KillPoints, DaemonTest):
             self.assertEqual(self.daemon.lxc("file", "pull", f"{restored}/root/file", "-", check=False).stdout, "kept\n" if committed else "", point)
             self.daemon.delete(restored, check=committed)
             self.assert_clean(point)
+
+    def test_4_the_copies_for_a_replication(self):
+        case = Case("POST", f"/1.0/instances/{self.name}?view={uuid.uuid4()}&view-action=open", {"migration": True, "live": False}, None)
+        for point in ("instance.view/volume.copy/acted", "instance.view/instance.serve/begun"):
+            self.assertIn(self.kill_at(case, "instance.view", f"{point}=kill", [])["state"], BACK, point)
+            self.assert_clean(point)
+        self.must(case.method, case.path, case.body)
+        self.daemon.stop()
+        self.daemon.start()
+        self.assert_clean("a restart")
 
 
 if __name__ == "__main__":

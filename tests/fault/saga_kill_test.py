@@ -905,7 +905,7 @@ class SagaKillTest(KillPoints, DaemonTest):
 
     def test_every_saga_survives_a_kill_at_each_point(self):
         known = set(self.daemon.get("/internal/faults")["sagas"]) - {"instance.arrive", "instance.depart", "instance.takeover"}  # the tests of clusters have several daemons for them
-        known.remove("backup.store")  # in backup_kill_test.py
+        known -= {"backup.store", "instance.view"}  # in backup_kill_test.py
         derived = {f"{kind['type']}.{verb}" for kind in self.daemon.get("/1.0/metadata/resources") for verb in ("create", "update", "rename", "delete")}
         self.assertEqual(known - derived - {"apply.document", "apply.force", "apply.revert", "apply.release"}, set(self.CASES) - derived, "each saga has a case here, in resource_contract_test.py or in apply_kill_test.py")
         report = []

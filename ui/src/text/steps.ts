@@ -30,6 +30,7 @@ const words: Record<string, string> = {
   "instance.release": "Resume the instance's writes",
   "instance.replaced": "Record that the volume was replaced",
   "instance.save": "Save the instance's memory",
+  "instance.serve": "Wait for the replication",
   "instance.take": "Take over the instance's volumes",
   "instance.thaw": "Resume the instance",
   "instance.wake": "Resume from the saved memory",
