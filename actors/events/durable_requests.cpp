@@ -30,7 +30,7 @@ void serve_durable(const log_ptr& log, const open_subscription& request, const e
   auto wanted = event_matcher::parse(filter);
   if (!wanted) return promise.deliver(wanted.error());
   if (auto project = project_of_durable(request.durable); !project.empty())
-    wanted = wanted->for_reader({.level = trust::restricted, .projects = {project}}, log->with.db.read());
+    wanted = wanted->for_reader({.level = trust::restricted, .projects = {project}}, log->with.db);
   end_reader_of(*log, request.durable, taken_by_another_reader());
   auto made = admit(*log, request, {std::move(*wanted), request, start});
   publish_soon(*log, request.durable);

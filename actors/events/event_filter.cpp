@@ -1,6 +1,7 @@
 #include "actors/events/event_filter.hpp"
 
 #include "actors/events/event_history.hpp"
+#include "actors/operations/operation_view.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/records.hpp"
 #include "messages/percent.hpp"
@@ -141,10 +142,12 @@ bool event_matcher::needs_only_type() const {
 
 bool event_matcher::everything() const { return types_ == 0xff && needs_only_type(); }
 
-event_matcher event_matcher::for_reader(const principal& who, const snapshot& records) const {
+event_matcher event_matcher::for_reader(const principal& who, const store& db) const {
   auto out = *this;
   if (who.level != trust::full) out.reader_ = std::make_shared<const principal>(who);
   if (who.may("can_view_events", the_project("*"))) return out;
+  if (!who.may("can_view_privileged_events", the_server())) out.db_ = &db;
+  const auto records = db.read();
   static const auto namings = *parse({{"*.project.*.created", "*.project.*.renamed"}});
   for (const auto& project : who.level == trust::restricted ? who.projects : keys_of(records, table::projects)) {
     if (!who.knows(project)) continue;
@@ -159,6 +162,13 @@ event_matcher event_matcher::for_reader(const principal& who, const snapshot& re
 bool event_matcher::is_of_former_project(const event_facts& facts) const {
   auto start = project_starts_.find(facts.kind == "project" ? facts.name : facts.project);
   return start != project_starts_.end() && facts.seq < start->second.seq && facts.time < start->second.time;
+}
+
+// An event has neither the kind nor the entity of its operation. The record is committed with the event.
+bool event_matcher::is_of_hidden_operation(const event_facts& facts) const {
+  if (db_ == nullptr || facts.type != schema::Event::Type::OPERATION) return false;
+  auto record = load<schema::Operation>(db_->read(), table::operations, facts.operation);
+  return !record || record->read([&](auto op) { return is_hidden_server_operation(*reader_, op); });
 }
 
 bool event_matcher::fits(const event_facts& facts, size_t parts) const {
@@ -176,7 +186,8 @@ bool event_matcher::matches(const event_facts& facts) const {
   if (reader_ && facts.kind == "project" && !reader_->knows(percent_decoded(facts.name).value_or(""))) return false;
   return wants(facts.type) && facts.level >= least_level_ &&
          (operation_.empty() || operation_ == facts.operation || std::ranges::count(facts.ancestors, operation_) > 0) &&
-         (principal_.empty() || principal_ == facts.principal) && fits(facts, parts_max);
+         (principal_.empty() || principal_ == facts.principal) && fits(facts, parts_max) &&
+         !is_of_hidden_operation(facts);
 }
 
 bool event_matcher::covers(const event_facts& thing) const {

@@ -12,6 +12,7 @@
 namespace troupe {
 
 class snapshot;
+class store;
 
 /// Which events a subscriber wants, as it says so. An empty member means all.
 struct event_filter {
@@ -52,8 +53,9 @@ public:
   static outcome<event_matcher> parse(const event_filter& filter);
 
   /// The events about projects are in project default, and match only those that the reader knows. Nor does a tenant
-  /// get the events of a former project that had the name of its own.
-  event_matcher for_reader(const principal& who, const snapshot& records) const;
+  /// get the events of a former project that had the name of its own, or those of the server's operations. `db` must
+  /// outlive the result.
+  event_matcher for_reader(const principal& who, const store& db) const;
   const principal& reader() const { return reader_ ? *reader_ : internal_header()->who; }
 
   bool matches(const event_facts& facts) const;
@@ -73,6 +75,7 @@ private:
   static outcome<pattern> parse_subject(std::string_view subject);
   bool fits(const event_facts& facts, size_t parts) const;
   bool is_of_former_project(const event_facts& facts) const;
+  bool is_of_hidden_operation(const event_facts& facts) const;
 
   std::vector<pattern> subjects_;
   uint8_t types_ = 0; // bits by schema::Event::Type
@@ -80,6 +83,7 @@ private:
   std::string operation_, principal_;
   std::shared_ptr<const principal> reader_;           // null: an administrator
   std::map<std::string, event_facts> project_starts_; // the event that gave each project its name
+  const store* db_ = nullptr;                         // null: the reader gets the events of all operations
 };
 
 } // namespace troupe

@@ -90,7 +90,7 @@ sure_promise open(const log_ptr& log, open_subscription request) {
   };
   auto wanted = event_matcher::parse(request.filter);
   if (!wanted) return refuse(wanted.error());
-  wanted = wanted->for_reader(request.head->who, log->with.db.read());
+  wanted = wanted->for_reader(request.head->who, log->with.db);
   if (log->clients.size() >= readers_max) return refuse({fault::busy, "There are too many subscribers"});
   if (auto good = check_options(*log, request); !good) return refuse(good.error());
   if (!request.durable.empty()) request.durable = full_durable_name(*request.head, request.durable);

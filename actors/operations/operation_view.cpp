@@ -3,10 +3,14 @@
 #include "actors/operations/summed_progress.hpp"
 #include "actors/records/records.hpp"
 #include "actors/records/visibility.hpp"
+#include "messages/config_key.hpp"
 #include "messages/json.hpp"
 #include "messages/json_text.hpp"
 #include "messages/percent.hpp"
+#include "messages/rights.hpp"
+#include "runtime/base/text.hpp"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -43,6 +47,48 @@ void hide_consequence(const principal& who, schema::Consequence::Builder one) {
   one.disownName();
   one.disownUrl();
   one.disownId();
+}
+
+bool is_begun_by(const principal& who, schema::Operation::Reader op) {
+  return !who.username.empty() && view(op.getOwner().getUsername()) == who.username;
+}
+
+bool views_all_operations(const principal& who) { return who.may("can_view_operations", the_project("*")); }
+
+// This depends only on what every release has stored: the kind, the entity and the project.
+bool is_server_operation(schema::Operation::Reader op) {
+  const auto parts = split(view(op.getEntity()), '/');
+  if (parts.empty()) return false;
+  const auto type = parts.front();
+  if (has_word("server cloud cluster cluster-member storage-pool project sink replication-job", type)) return true;
+  if (type == "deletion" && parts.size() == 2) return true; // the forced deletion of a resource outside projects
+  // In another project, an operation of a backup job is a tenant's restore. In `default`, it may be of any project, and
+  // so may an apply.
+  if (op.getProject() != "default") return false;
+  if (type == "backup-job" || view(op.getKind()).starts_with("apply.")) return true;
+  return has_word("instance storage-volume", type) && parts.size() > 1 && parts[1] != "default";
+}
+
+// The record of an ancestor on another member may not have arrived yet.
+bool is_part_of_server_operation(const snapshot& records, schema::Operation::Reader op) {
+  return std::ranges::any_of(to_vector(op.getAncestors()), [&](const std::string& id) {
+    auto ancestor = load<schema::Operation>(records, table::operations, id);
+    return !ancestor || ancestor->read(is_server_operation);
+  });
+}
+
+/// When a project with this name was last deleted or renamed, or 0. The retention removes operations in the order of
+/// their ends, so it keeps that one for as long as those of the former project.
+int64_t time_of_last_vacating(const snapshot& records, const std::string& project) {
+  int64_t out = 0;
+  for (const auto& id : operations_of(records, "project/" + project))
+    if (auto record = load<schema::Operation>(records, table::operations, id))
+      record->read([&](schema::Operation::Reader op) {
+        if (has_word("project.delete project.rename", view(op.getKind())) &&
+            op.getState() == schema::Operation::State::SUCCEEDED)
+          out = std::max(out, op.getUpdatedAt());
+      });
+  return out;
 }
 
 } // namespace
@@ -131,6 +177,30 @@ operation_record shown_operation(const principal& who, const operation_record& r
     if (op.hasPlan())
       for (auto one : op.getPlan().getConsequences()) hide_consequence(who, one);
   });
+}
+
+bool is_hidden_server_operation(const principal& who, schema::Operation::Reader op) {
+  return !is_begun_by(who, op) && is_server_operation(op) && !views_all_operations(who);
+}
+
+bool operation_access::is_of_former_project(schema::Operation::Reader op) {
+  auto [at, is_new] = vacated_at_.try_emplace(text(op.getProject()));
+  if (is_new) at->second = time_of_last_vacating(records_, at->first);
+  return op.getCreatedAt() <= at->second;
+}
+
+bool operation_access::may_view(schema::Operation::Reader op) {
+  if (who_.level == trust::full) return true;
+  const bool is_in_its_project =
+      op.getProject().size() > 0 && who_.may("can_view_operations", the_project(view(op.getProject())));
+  if (is_begun_by(who_, op)) return is_in_its_project || who_.level == trust::granted;
+  return is_in_its_project && (views_all_operations(who_) || (!is_server_operation(op) && !is_of_former_project(op)));
+}
+
+bool operation_access::may_cancel(schema::Operation::Reader op) const {
+  if (is_begun_by(who_, op) || who_.may("admin", the_server())) return true;
+  return op.getProject().size() > 0 && who_.may("operator", the_project(view(op.getProject()))) &&
+         !is_server_operation(op) && !is_part_of_server_operation(records_, op);
 }
 
 } // namespace troupe

@@ -27,7 +27,7 @@ outcome<message<schema::Event>> find_event(const api_session& session, const std
   }
   auto event = load<schema::Event>(session.with.db.read(), table::events, event_key(*seq));
   auto is_visible = [&who = session.head.who, &db = session.with.db](schema::Event::Reader e) {
-    return event_matcher::parse({})->for_reader(who, db.read()).matches(facts_of(e)) &&
+    return event_matcher::parse({})->for_reader(who, db).matches(facts_of(e)) &&
            may_follow(who, view(e.getProject())) &&
            (e.getAction() == "document-applied" || may_see_changes(db, who, e));
   };

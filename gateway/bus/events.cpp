@@ -338,7 +338,7 @@ kj::Promise<void> search_events(const call_ptr& c) {
   auto params = c->params<bus::EventStream::SearchParams>();
   if (params.getLimit() > history_max) refuse(fault::invalid, "\"limit\" must be between 1 and 10000");
   auto filter = filter_of(c, params.getFilter(), false);
-  history_query query{value_of(event_matcher::parse(filter)).for_reader(c->at.head->who, c->with().db.read())};
+  history_query query{value_of(event_matcher::parse(filter)).for_reader(c->at.head->who, c->with().db)};
   query.before = params.getBefore();
   query.count_max = params.getLimit() == 0 ? history_shown : params.getLimit();
   if (params.getAfter() >= 0) query.after = params.getAfter();
@@ -381,7 +381,7 @@ kj::Promise<void> list_history(const call_ptr& c) {
       [&db = c->with().db, kind = text(params.getKind()), project = c->at.head->project, name = text(params.getName()),
        before = params.getBefore(), head = c->at.head, limit]() -> outcome<message<results>> {
         auto found = entity_history(
-            db.read(), {.wanted = event_matcher::parse({})->for_reader(head->who, db.read()),
+            db.read(), {.wanted = event_matcher::parse({})->for_reader(head->who, db),
                         .entity = kind == "id" ? history_prefix(name) : history_prefix(kind, project, name),
                         .before = before,
                         .count_max = limit});

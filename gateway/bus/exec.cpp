@@ -121,7 +121,7 @@ kj::Promise<void> attach_to_operation(const call_ptr& c) {
   using params_type = bus::Operation::AttachParams;
   return ask<operation_record>(c->at, role::operations, find_operation{c->at.name()})
       .then([c](operation_record&& record) {
-        value_of(judge_attach(c->at.head->who, record));
+        value_of(judge_attach(c->with().db.read(), c->at.head->who, record));
         auto params = c->params<params_type>();
         auto sits = std::make_shared<seat>(c->at, std::vector<std::string>{"0", "1", "2", "control"});
         auto [ticket, seated] = make_ticket<std::vector<std::string>>();

@@ -6,7 +6,6 @@
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"
 #include "gateway/bus/visible_operation.hpp"
-#include "gateway/views/visible_operation.hpp"
 #include "runtime/loop.hpp"
 
 #include <set>
@@ -33,6 +32,14 @@ kj::Promise<void> find(const call_ptr& c) {
       .then([c](operation_record&& record) { reply_record(c, record); });
 }
 
+void require_operation_access(const call_ptr& c, const operation_record& record, bool to_cancel) {
+  auto records = c->with().db.read();
+  operation_access access{c->at.head->who, records};
+  if (!record.read([&](auto op) { return access.may_view(op); })) refuse(fault::not_found, "Operation not found");
+  if (to_cancel && !record.read([&](auto op) { return access.may_cancel(op); }))
+    refuse(fault::forbidden, "not authorized");
+}
+
 } // namespace
 
 // What the caller may not see is not there. Whoever may see everything need not be asked about.
@@ -40,10 +47,7 @@ kj::Promise<void> if_visible(const call_ptr& c, std::function<kj::Promise<void>(
   if (c->at.head->who.level == trust::full) return then();
   return ask<operation_record>(c->at, role::operations, find_operation{c->at.name()})
       .then([c, then, to_cancel](operation_record&& record) mutable {
-        auto& who = c->at.head->who;
-        if (!record.read([&](auto op) { return may_view(who, op); })) refuse(fault::not_found, "Operation not found");
-        bool may = !to_cancel || record.read([&](auto op) { return may_cancel(who, op); });
-        if (!may) refuse(fault::forbidden, "not authorized");
+        require_operation_access(c, record, to_cancel);
         return then();
       });
 }
@@ -104,11 +108,12 @@ kj::Promise<void> list_stored_operations(const call_ptr& c) {
         auto records = db.read();
         auto listed = running ? running_operations(records) : std::vector<std::string>{};
         std::set<std::string_view> unended{listed.begin(), listed.end()};
+        operation_access access{head->who, records};
         auto wanted = [&](std::string_view id, std::string_view bytes) {
           if (running && !unended.contains(id)) return false;
           auto record = operation_record::from_bytes(bytes);
           bool shown =
-              record.read([&](auto op) { return view(op.getProject()) == head->project && may_view(head->who, op); });
+              record.read([&](auto op) { return view(op.getProject()) == head->project && access.may_view(op); });
           if (!shown) return false;
           return filter.empty() || filter.matches(operation_json(record));
         };

@@ -178,7 +178,7 @@ outcome<history_query> history_query_of(const rest_request& from) {
   if (!entity) return tl::unexpected{entity.error()};
   auto wanted = (of_one ? filter_within(from, {}) : filter_of(from, false)).and_then(event_matcher::parse);
   if (!wanted) return tl::unexpected{wanted.error()};
-  history_query out{wanted->for_reader(from.head->who, from.with().db.read()), std::move(*entity)};
+  history_query out{wanted->for_reader(from.head->who, from.with().db), std::move(*entity)};
   if (from.http->query.contains("id")) {
     if (of_one || !is_uuid(parameter(from, "id")))
       return fail(fault::invalid, R"("id" must be a UUID, and excludes "entity")");

@@ -6,7 +6,6 @@
 #include "gateway/rest/routes.hpp"
 #include "gateway/streams/live_streams.hpp"
 #include "gateway/views/json_lists.hpp"
-#include "gateway/views/visible_operation.hpp"
 #include "messages/json_text.hpp"
 #include "runtime/base/text.hpp"
 
@@ -24,14 +23,15 @@ constexpr int64_t shown_ns = 5'000'000'000; // how long a list still shows what 
 class operation_list {
 public:
   operation_list(const rest_request& from, const snapshot& records)
-      : from_{from}, records_{records}, all_{is_true(from.http->parameter("all-projects"))} {}
+      : from_{from}, records_{records}, access_{from.head->who, records}, all_{is_true(
+                                                                              from.http->parameter("all-projects"))} {}
 
   void add(std::string_view bytes) {
     auto record = operation_record::from_bytes(bytes);
     record.read([&](schema::Operation::Reader op) {
       bool of_server = op.getProject().size() == 0 && from_.head->who.level == trust::full;
       if (!all_ && view(op.getProject()) != from_.head->project && !of_server) return;
-      if (!may_view(from_.head->who, op)) return;
+      if (!access_.may_view(op)) return;
       auto& list = by_status_[lower(status_of(op.getState()).word)];
       if (from_.recursion() == 2)
         list.next() += detailed_operation_json(shown_operation(from_.head->who, record), records_);
@@ -55,6 +55,7 @@ public:
 private:
   const rest_request& from_;
   const snapshot& records_;
+  operation_access access_;
   const bool all_; // of all projects
   std::map<std::string, json_list> by_status_;
   size_t count_ = 0;
@@ -132,17 +133,25 @@ std::string shown(const rest_request& from, const operation_record& record) {
                               : operation_json(record);
 }
 
+outcome<void> check_operation_access(const rest_request& from, const outcome<operation_record>& record,
+                                     bool to_cancel) {
+  auto records = from.with().db.read();
+  operation_access access{from.head->who, records};
+  if (!record || !record->read([&](auto op) { return access.may_view(op); }))
+    return fail(fault::not_found, "Operation not found");
+  if (to_cancel && !record->read([&](auto op) { return access.may_cancel(op); }))
+    return fail(fault::forbidden, "not authorized");
+  return {};
+}
+
 // Whoever may see everything need not be asked about. For the others, what they may not see is not there.
 void if_visible(const rest_request& from, std::function<void()> then, bool to_cancel = false) {
   if (from.head->who.level == trust::full) return then();
   ask<operation_record>(
       from, role::operations,
       [from, then = std::move(then), to_cancel](const outcome<operation_record>& record) {
-        bool visible =
-            record && record->read([&](schema::Operation::Reader op) { return may_view(from.head->who, op); });
-        if (!visible) return reply_error(from, {fault::not_found, "Operation not found"});
-        bool may = !to_cancel || record->read([&](auto op) { return may_cancel(from.head->who, op); });
-        if (!may) return reply_error(from, {fault::forbidden, "not authorized"});
+        if (auto allowed = check_operation_access(from, record, to_cancel); !allowed)
+          return reply_error(from, allowed.error());
         then();
       },
       find_operation{from.parameter(0)});

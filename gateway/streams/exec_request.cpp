@@ -2,10 +2,11 @@
 
 #include "actors/config/application.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/operations/operation_view.hpp"
 #include "actors/records/instance_lifecycle.hpp"
-#include "gateway/views/visible_operation.hpp"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
+#include "messages/rights.hpp"
 
 #include <algorithm>
 #include <fcntl.h>
@@ -169,10 +170,10 @@ std::optional<std::pair<uint16_t, uint16_t>> window_size_in(std::string_view con
   return std::pair{number("width"), number("height")};
 }
 
-outcome<void> judge_attach(const principal& who, const outcome<operation_record>& found) {
+outcome<void> judge_attach(const snapshot& records, const principal& who, const outcome<operation_record>& found) {
   if (!found) return tl::unexpected{found.error()};
   return found->read([&](schema::Operation::Reader op) -> outcome<void> {
-    if (!may_view(who, op)) return fail(fault::not_found, "Operation not found");
+    if (!operation_access{who, records}.may_view(op)) return fail(fault::not_found, "Operation not found");
     if (view(op.getKind()) != "instance.exec") return fail(fault::unsupported, "Only commands can be attached to");
     auto name = view(op.getEntity()).substr(sizeof "instance/" - 1 + op.getProject().size() + 1);
     if (!who.may("can_exec", {"instance", text(op.getProject()), std::string{name}}))

@@ -50,7 +50,7 @@ std::optional<std::pair<uint16_t, uint16_t>> window_size_in(std::string_view con
 
 /// Whether he may sit down at what the operation stands for: as if he ran a command in that instance. not_found: he may
 /// not even see it, or it has ended; unsupported: it is no command.
-outcome<void> judge_attach(const principal& who, const outcome<operation_record>& found);
+outcome<void> judge_attach(const snapshot& records, const principal& who, const outcome<operation_record>& found);
 
 /// How an exec ends, from the command's status (-1: it could not be run).
 outcome<void> judge_exec(int status);

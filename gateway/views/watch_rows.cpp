@@ -5,6 +5,7 @@
 #include "actors/config/server_keys.hpp"
 #include "actors/images/images.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/operations/operation_view.hpp"
 #include "actors/records/event_subjects.hpp"
 #include "actors/records/image_records.hpp"
 #include "actors/records/lifecycle_event.hpp"
@@ -18,7 +19,6 @@
 #include "gateway/views/instance_view.hpp"
 #include "gateway/views/member_view.hpp"
 #include "gateway/views/network_view.hpp"
-#include "gateway/views/visible_operation.hpp"
 #include "messages/apply.capnp.h"
 #include "messages/backup.capnp.h"
 #include "messages/certificate.capnp.h"
@@ -87,7 +87,7 @@ private:
     auto it = record<schema::Operation>();
     const auto& id = of_.second;
     bool runs = records_.get(table::journal, id) || (!is_over(state_of(it)) && find_member(records_, member_in_id(id)));
-    if (!runs || !it.read([&](auto op) { return may_view(who_, op); })) return std::nullopt;
+    if (!runs || !it.read([&](auto op) { return operation_access{who_, records_}.may_view(op); })) return std::nullopt;
     return row({"operation", it.read([](auto op) { return text(op.getProject()); }), id, "/1.0/operations/" + id, {id}},
                [&] { return operation_json(it); });
   }

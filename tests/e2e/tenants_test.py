@@ -14,8 +14,9 @@ from troupe_e2e import BIN, COMMAND_SECONDS, eventually, run
 class Tenant:
     def __init__(self, test, name, config=None):
         self.test, self.name, self.url, self.identity = test, name, f"/1.0/projects/{name}", Identity(test.folder, name)
-        test.must("POST", "/1.0/projects", {"name": name, "storage": "default", "config": {"restricted": "true", "features.images": "false", "trash.expiry": "0d", **(config or {})}})
-        test.addCleanup(test.daemon.outcome, "DELETE", f"{self.url}?force=true")
+        if name != "default":
+            test.must("POST", "/1.0/projects", {"name": name, "storage": "default", "config": {"restricted": "true", "features.images": "false", "trash.expiry": "0d", **(config or {})}})
+            test.addCleanup(test.daemon.outcome, "DELETE", f"{self.url}?force=true")
         test.trust(self.identity, restricted=True, projects=[name])
 
     def path(self, below):
@@ -274,6 +275,85 @@ class Tenants(RolesTest):
         self.assertEqual(stranger.call("GET", "instances")["metadata"], [])
         self.must("POST", f"/1.0/{backup}/restore", {"project": stranger.name})
         self.assertEqual(stranger.call("GET", f"instances/{name}/files?path=/root/file"), b"orders")
+
+    def assert_hidden(self, tenant, operation):
+        """The tenant finds the operation nowhere, and cannot cancel it."""
+        id = operation.split("?")[0].split("/")[-1]
+        entity = self.daemon.get(f"/1.0/operations/{id}?recursion=1")["entity"]
+        for listed in ("operations?recursion=1", "operations?all=1&recursion=2", f"operations?all=1&entity={entity}", "events/history?type=operation&limit=10000"):
+            reply = tenant.call("GET", listed)
+            self.assertEqual(reply["status_code"], 200)
+            self.assertNotIn(id, json.dumps(reply), listed)
+        for method, below in (("GET", ""), ("GET", "/wait?timeout=0"), ("DELETE", "")):
+            self.assertEqual(tenant.error(method, f"operations/{id}{below}"), "Operation not found")
+        self.assertNotIn(id, self.bus(tenant, "operations.list"))
+        for method in ("view", "cancel"):
+            self.assertIn("Operation not found", self.bus(tenant, f"operations.get({id}).{method}"))
+
+    def test_a_namesake_does_not_see_the_operations_of_a_former_project(self):
+        self.set("events.retention.count", "1")  # the operations outlive the events
+        self.addCleanup(self.set, "events.retention.count", "")
+        first = Tenant(self, "reused")
+        name = first.launch("web")
+        command = first.call("POST", f"instances/{name}/exec", {"command": ["echo", "password"], "record-output": True})["operation"]
+        self.daemon.get(command.split("?")[0] + "/wait")
+        self.daemon.troupe("project", "delete", first.name, "--tenant", "--yes")
+        second = Tenant(self, first.name)
+        self.assert_hidden(second, command)
+        self.assertIn("password", json.dumps(self.daemon.get(second.path("operations?all=1&recursion=1"))))
+        second.must("POST", "instances", {"name": name, "source": {"type": "none"}})
+        self.assertEqual(second.call("GET", f"instances/{name}/logs/exec-output")["metadata"], [])
+        deletion = self.daemon.request("DELETE", second.path(f"instances/{name}"))[1]["operation"].split("?")[0]
+        self.assertEqual(second.call("GET", deletion.removeprefix("/1.0/") + "/wait")["metadata"]["status"], "Success")
+        self.must("POST", second.url, {"name": "renamed"})
+        self.addCleanup(self.daemon.outcome, "DELETE", "/1.0/projects/renamed")
+        self.assert_hidden(Tenant(self, first.name), deletion)
+
+    def test_a_client_of_project_default_does_not_get_the_jobs_of_the_server(self):
+        client, shop = Tenant(self, "default"), Tenant(self, "private")
+        name = shop.launch("payroll", start=False)
+        job = BackupJob(self.daemon, "whole", {"projects": shop.name})
+        self.addCleanup(job.delete)
+        stream = self.websocket("/1.0/events?type=operation", client.identity)
+        self.assert_hidden(client, job.run()["id"])
+        for listed in ("events/history?limit=10000", "operations?all=1&recursion=2"):
+            self.assertNotIn(name, json.dumps(client.call("GET", listed)))
+        self.assertIn(name, json.dumps(self.daemon.get("/1.0/events/history?type=operation&limit=10000")))
+        repository = self.enterContext(socket.create_server(("127.0.0.1", 0)))  # it never answers
+        job.set({"repository": f"rest:http://127.0.0.1:{repository.getsockname()[1]}/"})
+        running = self.daemon.request("POST", f"{job.url}/state", {"action": "run"})[1]["operation"]
+        self.addCleanup(self.daemon.get, f"{running}/wait")
+        self.addCleanup(self.daemon.request, "DELETE", running)
+        self.assert_hidden(client, running)
+        self.assertIn(running, self.daemon.get("/1.0/operations")["running"])
+        watch = self.websocket("/1.0/events?watch=1&filter=default.operation.>", client.identity)
+        own = client.call("POST", "instances", {"name": "awaited", "source": {"type": "migration", "mode": "push"}})["metadata"]["id"]
+        for frames in (stream, watch):
+            received = b""
+            for more in self.frames(frames):
+                if own.encode() in (received := received + more):
+                    break
+            self.assertIn(own.encode(), received)
+            self.assertNotIn(job.url.encode(), received)
+        client.must("DELETE", f"operations/{own}")
+
+    def test_a_request_that_names_a_project_does_not_give_it_the_servers_operation(self):
+        shop = Tenant(self, "named")
+        self.must("PATCH", f"/1.0/storage-pools/default?project={shop.name}", {"description": "changed"})
+        self.must("PATCH", f"/1.0?project={shop.name}", {"config": {"user.note": "changed"}})
+        for entity in ("storage-pool/default", "server"):
+            self.assert_hidden(shop, self.daemon.get(shop.path(f"operations?all=1&entity={entity}"))["success"][-1])
+
+    def test_a_tenant_does_not_cancel_a_part_of_the_servers_work(self):
+        client = Tenant(self, "default")
+        document = {"name": "waiting", "instances": [{"name": "awaited", "source": {"type": "migration", "mode": "push"}}]}
+        status, reply = self.daemon.request("POST", "/1.0/apply", {"document": document})
+        self.assertEqual(status, 202, reply)
+        (child,) = eventually(lambda: self.daemon.get(reply["operation"] + "?recursion=1")["running_children"], "the child")
+        self.assertEqual(client.error("DELETE", child.removeprefix("/1.0/")), "not authorized")
+        self.assertEqual(self.daemon.get(child)["status"], "Running")
+        self.must("DELETE", reply["operation"])
+        self.daemon.get(reply["operation"] + "/wait")
 
     def test_a_deleted_tenant_takes_only_its_own_clients_along(self):
         shop, other = Tenant(self, "leaving"), Tenant(self, "other")
