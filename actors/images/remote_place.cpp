@@ -44,6 +44,12 @@ image_place with_registry_access(image_place place, std::string_view project) {
   return place;
 }
 
+std::vector<std::string> listed_servers(const config_map& project) {
+  auto out = words_of(project_value_of(project, "restricted.images.servers"));
+  for (auto& host : out) host = web_authority(host);
+  return out;
+}
+
 } // namespace
 
 std::optional<image_place> place_of(const snapshot& records, std::string_view project,
@@ -91,8 +97,7 @@ outcome<web_route> route_to(const snapshot& records, const header& head, const i
   auto rules = project_config(records, head.project);
   if (trusted || !is_true(project_value_of(rules, "restricted"))) return out;
   out.public_only = true;
-  for (auto& host : words_of(project_value_of(rules, "restricted.images.servers")))
-    out.known_hosts.push_back(web_authority(host));
+  out.known_hosts = listed_servers(rules);
   auto& known = out.known_hosts;
   if (known.empty() && place.protocol == "oci") // skopeo cannot be kept from private addresses
     return fail(fault::forbidden,
@@ -101,6 +106,12 @@ outcome<web_route> route_to(const snapshot& records, const header& head, const i
   return fail(fault::forbidden, "Image server " + shown_web_url(place.server) + " is not allowed in project \"" +
                                     head.project + "\" (restricted.images.servers=" +
                                     std::string{project_value_of(rules, "restricted.images.servers")} + ')');
+}
+
+bool needs_public_address(const snapshot& records, const std::string& project, std::string_view url) {
+  auto rules = project_config(records, project);
+  return is_true(project_value_of(rules, "restricted")) &&
+         std::ranges::count(listed_servers(rules), web_authority(url)) == 0;
 }
 
 std::string answer_key(const image_place& place) {

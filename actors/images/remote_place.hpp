@@ -21,6 +21,10 @@ bool may_ask_anybody(const header& head);
 /// host can. `trusted`: somebody has chosen the server who is above that. fault::forbidden.
 outcome<web_route> route_to(const snapshot& records, const header& head, const image_place& place, bool trusted);
 
+/// Whether the project lets its tenants reach the server of this URL only at a public address: it is restricted, and
+/// restricted.images.servers does not list that server.
+bool needs_public_address(const snapshot& records, const std::string& project, std::string_view url);
+
 // ---- what servers have answered is kept: planners find an image there, and not every launch asks
 
 /// Its place in table::meta.

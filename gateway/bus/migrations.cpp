@@ -21,7 +21,15 @@ sending sending_in(const call_ptr& c, bus::Instance::SendParams::Reader params) 
   return out;
 }
 
-kj::Promise<void> begin_sending(const call_ptr& c, const sending& what) {
+template <class Post>
+coming allowed_sender(const call_ptr& c, const message<Post>& post) {
+  auto out = value_of(post.read([](auto p) { return sender_of(p); }));
+  if (out.from) restrict_to_project(out.from->where, c->with().db.read(), c->at.head->who, c->at.project());
+  return out;
+}
+
+kj::Promise<void> begin_sending(const call_ptr& c, sending what) {
+  if (what.to) restrict_to_project(what.to->where, c->with().db.read(), c->at.head->who, c->at.project());
   auto out = std::make_shared<outgoing>(value_of(gather(c->with(), what)));
   return ask_operation(c, role::operations, operation_of(c->with(), c->at.head, what))
       .then([c, what, out](operation_record&& record) {
@@ -34,7 +42,7 @@ kj::Promise<void> begin_sending(const call_ptr& c, const sending& what) {
 
 kj::Promise<void> receive_instance(const call_ptr& c) {
   auto post = copy_of<schema::CreateInstance>(c->params<schema::CreateInstance>());
-  auto sender = value_of(post.read([](auto p) { return sender_of(p); }));
+  auto sender = allowed_sender(c, post);
   return ask_operation(c, role::instances, envelope<schema::CreateInstance>{post, c->at.head})
       .then([c, sender](operation_record&& record) {
         if (!c->repeats && !c->at.head->plan)
@@ -49,7 +57,7 @@ kj::Promise<void> send_instance(const call_ptr& c) {
 
 kj::Promise<void> receive_volume(const call_ptr& c, const place& made) {
   auto post = copy_of<schema::VolumesPost>(c->params<schema::VolumesPost>());
-  auto sender = value_of(post.read([](auto p) { return sender_of(p); }));
+  auto sender = allowed_sender(c, post);
   return ask_operation(c, role::pools, create_volume{c->at.name(), {post, c->at.head}})
       .then([c, sender, made](operation_record&& record) {
         if (!c->repeats && !c->at.head->plan)

@@ -1,7 +1,13 @@
 #include "gateway/migration/websocket_dial.hpp"
 
+#include "actors/images/remote_place.hpp"
+#include "actors/records/members.hpp"
+#include "actors/records/project_shares.hpp"
+#include "backends/web/public_address.hpp"
+#include "backends/web/web_url.hpp"
 #include "gateway/http/http_context.hpp"
 #include "gateway/http/http_exchange.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/certificate.hpp"
 #include "runtime/base/sha256.hpp"
 
@@ -44,15 +50,28 @@ unique_fd connect_to(const addrinfo& place, std::chrono::steady_clock::time_poin
   return socket;
 }
 
-unique_fd connect_to(const remote_operation& where, std::chrono::steady_clock::time_point until) {
+std::string authority_of(const remote_operation& where) {
+  return (where.host.find(':') == std::string::npos ? where.host : '[' + where.host + ']') + ':' + where.port;
+}
+
+// The name is resolved once, so the address that is checked is the one that is connected to.
+outcome<unique_fd> connect_to(const remote_operation& where, std::chrono::steady_clock::time_point until) {
   addrinfo wanted{}, *found = nullptr;
   wanted.ai_socktype = SOCK_STREAM;
   wanted.ai_flags = AI_NUMERICSERV;
-  if (getaddrinfo(where.host.c_str(), where.port.c_str(), &wanted, &found) != 0) return {};
+  if (getaddrinfo(where.host.c_str(), where.port.c_str(), &wanted, &found) != 0)
+    return tl::unexpected{unreachable(where)};
   std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> all{found, freeaddrinfo};
-  for (auto* one = all.get(); one; one = one->ai_next)
-    if (auto socket = connect_to(*one, until)) return socket;
-  return {};
+  bool has_allowed_address = false;
+  for (auto* one = all.get(); one; one = one->ai_next) {
+    if (where.public_only && !is_public_address(one->ai_addr)) continue;
+    has_allowed_address = true;
+    if (auto socket = connect_to(*one, until)) return {std::move(socket)};
+  }
+  if (has_allowed_address) return tl::unexpected{unreachable(where)};
+  return fail(fault::forbidden, "The server " + authority_of(where) +
+                                    " does not have a public address; use --mode=relay, or have it listed in the "
+                                    "project's restricted.images.servers");
 }
 
 } // namespace
@@ -86,18 +105,26 @@ outcome<remote_operation> read_remote(std::string_view url, std::string_view pem
   return out;
 }
 
+void restrict_to_project(remote_operation& where, const snapshot& records, const principal& who,
+                         const std::string& project) {
+  if (!is_tenant(who)) return;
+  const auto server = web_authority(authority_of(where));
+  auto is_that_server = [&](const member_facts& one) { return web_authority(one.address) == server; };
+  where.public_only =
+      needs_public_address(records, project, server) && std::ranges::none_of(all_members(records), is_that_server);
+}
+
 websocket_dialer::websocket_dialer(loop& on) : on_{on}, context_{on}, client_{tls_identity::make_client()} {}
 
 outcome<std::shared_ptr<websocket>> websocket_dialer::dial(const remote_operation& where, const std::string& secret) {
   if (secret.size() > 512 || !all_of(secret, "-_"))
     return fail(fault::invalid, "A secret must consist of letters and digits");
   auto until = std::chrono::steady_clock::now() + dial_patience;
-  auto socket = std::make_shared<unique_fd>(connect_to(where, until));
-  if (!*socket || !client_) return tl::unexpected{unreachable(where)};
+  auto socket = std::make_shared<unique_fd>(TRY(connect_to(where, until)));
+  if (!client_) return tl::unexpected{unreachable(where)};
   auto result = std::make_shared<std::promise<std::shared_ptr<websocket>>>();
   auto coming = result->get_future();
-  auto host = (where.host.find(':') == std::string::npos ? where.host : '[' + where.host + ']') + ':' + where.port;
-  auto shaken = [host, target = where.path + "/websocket?secret=" + secret,
+  auto shaken = [host = authority_of(where), target = where.path + "/websocket?secret=" + secret,
                  result](std::unique_ptr<http_stream> stream) {
     open_websocket(std::move(stream), host, target, dial_patience,
                    [result](std::shared_ptr<websocket> made) { result->set_value(std::move(made)); });

@@ -15,8 +15,9 @@ std::string shown(const migration_secrets& secrets) {
   return secrets.empty() ? "" : dump_json(nlohmann::json(secrets));
 }
 
-void send(const rest_request& from, const outcome<sending>& what) {
+void send(const rest_request& from, outcome<sending> what) {
   if (!what) return reply_error(from, what.error());
+  if (what->to) restrict_to_project(what->to->where, from.with().db.read(), from.head->who, from.project);
   auto out = gather(from.with(), *what);
   if (!out) return reply_error(from, out.error());
   auto begun = [from, what = *what,
@@ -27,7 +28,8 @@ void send(const rest_request& from, const outcome<sending>& what) {
   ask<operation_record>(from, role::operations, begun, operation_of(from.with(), from.head, *what));
 }
 
-void begin_receiving(const rest_request& from, const coming& sender, role whom, letter request) {
+void begin_receiving(const rest_request& from, coming sender, role whom, letter request) {
+  if (sender.from) restrict_to_project(sender.from->where, from.with().db.read(), from.head->who, from.project);
   ask_operation(from, whom, std::move(request), [from, sender](const outcome<operation_record>& record) {
     if (!record) return reply_error(from, record.error());
     reply_operation(from, *record, shown(receive(from.context, from.head->who, *record, sender)));
@@ -49,7 +51,7 @@ void send_migration(const rest_request& from, schema::RenameInstance::Reader pos
   bool is_stock_client = client.starts_with("LXD ") || client.starts_with("Incus ");
   if (what && is_stock_client)
     what->may_pause = from.head->who.may("can_update_state", {"instance", what->project, what->name});
-  send(from, what);
+  send(from, std::move(what));
 }
 
 void send_migration(const rest_request& from, schema::SnapshotPost::Reader post) {

@@ -132,7 +132,11 @@ class BtrfsToDir(Copies, Kills, Pulls, Pair):
             self.addCleanup(daemon.lxc, "delete", "-f", name, "--project", "tenants", check=False)
         tenant.lxc("init", "near:busybox", f"near:{name}")
         tenant.lxc("snapshot", f"near:{name}", "one")
-        for mode in MODES:
+        self.assertIn("does not have a public address", tenant.lxc("copy", f"near:{name}", f"far:{name}", check=False).stderr)
+        for mode in ("relay", "pull", "push"):
+            if mode != "relay":
+                dialing, other = (self.far, self.near) if mode == "pull" else (self.near, self.far)
+                dialing.lxc("project", "set", "tenants", f"restricted.images.servers=127.0.0.1:{other.port}")
             tenant.lxc("copy", f"near:{name}", f"far:{name}", "--mode", mode)
             self.assertIn("one", tenant.lxc("info", f"far:{name}").stdout)
             tenant.lxc("delete", f"far:{name}")

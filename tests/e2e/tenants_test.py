@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import json
+import select
 import socket
 import unittest
 
@@ -354,6 +355,23 @@ class Tenants(RolesTest):
         self.assertEqual(self.daemon.get(child)["status"], "Running")
         self.must("DELETE", reply["operation"])
         self.daemon.get(reply["operation"] + "/wait")
+
+    def test_a_migration_does_not_connect_to_the_host_for_a_tenant(self):
+        shop = Tenant(self, "dialing", {"restricted.snapshots": "allow"})
+        name, volumes = shop.launch("web", start=False), "storage-pools/default/volumes/custom"
+        shop.must("POST", f"instances/{name}/snapshots", {"name": "one"})
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        port = listener.getsockname()[1]
+        shop.must("POST", volumes, {"name": "data"})
+        for host in ("127.0.0.1", "localhost", "[::ffff:127.0.0.1]"):
+            peer = {"operation": f"https://{host}:{port}/1.0/operations/a", "certificate": shop.identity.crt.read_text(), "secrets": {"control": "a", "fs": "b"}}
+            pull, push = {"name": "new", "source": {"type": "migration", "mode": "pull", **peer}}, {"migration": True, "target": peer}
+            for path, body in (("instances", pull), ("instances", {"name": name, "source": {**pull["source"], "refresh": True}}),
+                               (f"instances/{name}", push), (f"instances/{name}/snapshots/one", push), (volumes, pull), (f"{volumes}/data", push)):
+                self.assertIn("does not have a public address", shop.error("POST", path, body), path)
+        for method, params in (("instances.create", pull), (f"instances.get({name}).send", {"to": push}), ("pools.get(default).createVolume", pull)):
+            self.assertIn("does not have a public address", self.bus(shop, method, json.dumps(params), "--wait"))
+        self.assertEqual(select.select([listener], [], [], 0)[0], [])
 
     def test_a_deleted_tenant_takes_only_its_own_clients_along(self):
         shop, other = Tenant(self, "leaving"), Tenant(self, "other")
