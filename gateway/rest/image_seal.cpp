@@ -5,6 +5,8 @@
 #include "messages/time.hpp"
 
 #include <cstdlib>
+#include <map>
+#include <mutex>
 
 namespace troupe {
 namespace {
@@ -20,6 +22,40 @@ std::string purpose_of(std::string_view project, std::string_view fingerprint) {
 }
 
 constexpr int64_t push_seconds = int64_t{24} * 3600;
+
+/// The valid secrets that have been used. An entry stays until its secret has expired.
+class used_secrets {
+public:
+  bool is_spent(std::string_view secret) {
+    std::lock_guard guard{lock_};
+    auto at = uses_.find(secret);
+    return at != uses_.end() && at->second.is_spent;
+  }
+
+  bool use(std::string_view secret, bool spends) {
+    constexpr int64_t reading_ns = 5 * second_ns;
+    const auto now = now_ns();
+    std::lock_guard guard{lock_};
+    std::erase_if(uses_, [&](const auto& one) { return now - one.second.first_at > push_seconds * second_ns; });
+    auto& it = uses_.try_emplace(std::string{secret}, secret_use{now}).first->second;
+    if (it.is_spent) return false;
+    it.is_spent = spends;
+    return spends || now - it.first_at < reading_ns;
+  }
+
+private:
+  struct secret_use {
+    int64_t first_at;
+    bool is_spent = false;
+  };
+  std::mutex lock_;
+  std::map<std::string, secret_use, std::less<>> uses_;
+};
+
+used_secrets& secrets_in_use() {
+  static used_secrets of_this_process;
+  return of_this_process;
+}
 
 std::string push_purpose(std::string_view project, std::string_view operation) {
   return "push " + std::string{project} + '/' + std::string{operation};
@@ -60,10 +96,12 @@ std::string pushed_by(const http_request& request) {
   return ours && is_fresh(value) ? std::string{operation} : std::string{};
 }
 
+bool spend_push_secret(std::string_view secret) { return secrets_in_use().use(secret, true); }
+
 void welcome_pusher(principal& who, const http_request& request) {
   if (who.level != trust::none) return;
   auto token = pushed_by(request);
-  if (token.empty()) return;
+  if (token.empty() || (request.method == "POST" && secrets_in_use().is_spent(shown_secret(request)))) return;
   who.level = trust::granted;
   who.username = "image token " + token; // whose operations are his
   who.given =
@@ -82,13 +120,18 @@ std::optional<std::string> project_of_secret(std::string_view secret, std::strin
   auto value = secret.substr(0, dot), seal = secret.substr(dot + 1, tilde - dot - 1),
        project = secret.substr(tilde + 1);
   if (!same_secret(seal, seals().derive(value, purpose_of(project, fingerprint))) ||
-      !seals().is_ours(value, now_seconds()))
+      !seals().is_ours(value, now_seconds()) || secrets_in_use().is_spent(secret))
     return std::nullopt;
   return std::string{project};
 }
 
 bool opens_image(std::string_view secret, std::string_view project, std::string_view fingerprint) {
   return project_of_secret(secret, fingerprint) == project;
+}
+
+bool use_image_secret(std::string_view secret, std::string_view project, std::string_view fingerprint,
+                      image_access wanted) {
+  return opens_image(secret, project, fingerprint) && secrets_in_use().use(secret, wanted == image_access::download);
 }
 
 } // namespace troupe

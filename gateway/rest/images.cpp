@@ -83,8 +83,7 @@ bool is_public(const image_record& image) {
 // Strangers see public images; the others are not there for them.
 bool may_see(const rest_request& from, const std::string& project, const image_record& image) {
   auto fingerprint = image.read([](auto i) { return text(i.getFingerprint()); });
-  return is_public(image) || from.head->who.may("can_view", {"image", project, fingerprint}) ||
-         opens_image(from.http->parameter("secret"), project, fingerprint);
+  return is_public(image) || from.head->who.may("can_view", {"image", project, fingerprint});
 }
 
 bool may_see(const rest_request& from, const image_record& image) { return may_see(from, from.project, image); }
@@ -121,12 +120,13 @@ outcome<std::string> list_images(const rest_request& from) {
   return std::move(list).take();
 }
 
-std::optional<image_record> find_image(const rest_request& from, const snapshot& records) {
+std::optional<image_record> find_image(const rest_request& from, const snapshot& records, image_access wanted) {
   auto& project = from.head->project;
   auto fingerprint = full_fingerprint(records, project, from.parameter(0));
   auto image =
       fingerprint ? load<schema::ImageSpec>(records, table::images, in_project(project, *fingerprint)) : std::nullopt;
-  if (!from.head->who.may_see(from.project) && (!image || !may_see(from, *image))) {
+  bool has_secret = image && use_image_secret(from.http->parameter("secret"), from.project, *fingerprint, wanted);
+  if (!has_secret && !from.head->who.may_see(from.project) && (!image || !may_see(from, *image))) {
     reply_error(from, {fault::not_found, "Image not found"}); // also for an ambiguous prefix of what is not public
     return std::nullopt;
   }
@@ -163,7 +163,8 @@ outcome<void> take_wishes(const rest_request& from, import_image& upload) {
                          : std::string{};
   auto wishes = parse_json_text(metadata);
   auto post = wishes ? message_from<schema::ImagesPost>(*wishes) : tl::unexpected{wishes.error()};
-  if (!post) return fail(fault::forbidden, "No operation is waiting for this image any more");
+  if (!post || !spend_push_secret(from.http->header("X-LXD-secret")))
+    return fail(fault::forbidden, "No operation is waiting for this image any more");
   post->read([&](schema::ImagesPost::Reader wanted) {
     upload.is_public |= wanted.getPublic();
     for (auto& [key, value] : to_map(wanted.getProperties())) upload.properties.insert_or_assign(key, value);
@@ -198,6 +199,8 @@ rest_request in_project_asked(rest_request from) {
 }
 
 void post_json(const rest_request& from, const std::string& body) {
+  if (!pushed_by(*from.http).empty())
+    return reply_error(from, {fault::forbidden, "The secret allows only the upload of its image"});
   auto json = parse_json_text(body);
   if (!json) return reply_error(from, json.error());
   auto post = message_from<schema::ImagesPost>(*json);
@@ -281,7 +284,7 @@ void post_images(const rest_request& from) {
 
 void get_image(const rest_request& from) {
   auto records = from.with().db.read();
-  if (auto image = find_image(from, records))
+  if (auto image = find_image(from, records, image_access::description))
     reply_sync(from,
                image_json(records, *image, from.head->project, from.project, all_aliases(records, from.head->project)),
                etag_of_image(records, from.project, *image));
@@ -306,7 +309,7 @@ void post_image_refresh(const rest_request& from) {
 
 void export_image(const rest_request& from) {
   auto records = from.with().db.read();
-  auto image = find_image(from, records);
+  auto image = find_image(from, records, image_access::download);
   if (!image) return;
   auto [fingerprint, split] = image->read([](schema::ImageSpec::Reader i) {
     return std::pair{text(i.getFingerprint()), i.getSplit()};

@@ -1,10 +1,12 @@
 """Images between two daemons, as the stock client copies them: public and private, pulled, pushed and relayed, and launched from."""
 
 import http.client
+import json
 import unittest
 
 from identities import context_of
 from migration_test import Pair
+from troupe_e2e import eventually
 
 
 class ImageCopiesTest(Pair):
@@ -58,6 +60,11 @@ class ImageCopiesTest(Pair):
         self.assertEqual(ask("POST", "/1.0/images", b"x", **{"X-LXD-secret": secret + "x", "X-LXD-fingerprint": self.fingerprint}), 403)
         self.assertEqual(ask("POST", "/1.0/images", b"x", **{"X-LXD-secret": secret, "X-LXD-fingerprint": "0" * 64}), 403)
         self.assertEqual(ask("POST", "/1.0/instances", b"{}", **{"X-LXD-secret": secret}), 403)
+        another = json.dumps({"source": {"mode": "push", "fingerprint": "0" * 64}})
+        self.assertEqual(ask("POST", "/1.0/images", another, **{"X-LXD-secret": secret}), 403)
+        image = self.near.request("GET", f"/1.0/images/{self.fingerprint}/export")[1]
+        self.assertEqual([ask("POST", "/1.0/images", image, **{"X-LXD-secret": secret, "X-LXD-fingerprint": self.fingerprint}) for _ in range(2)], [202, 403])
+        eventually(lambda: self.far.get("/1.0/images"), "the image")
 
     def stranger(self, method, path, body, headers):
         """The status of a request to the far daemon by somebody whom it does not know."""

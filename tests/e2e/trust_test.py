@@ -133,10 +133,19 @@ class TrustTest(HttpsTest):
             secret = answer["metadata"]["metadata"]["secret"]
             self.assertNotIn(secret, json.dumps(self.daemon.get(answer["operation"])))
             self.assertEqual(self.call("GET", f"{path}{of}secret={secret}")[0], 200)
-            self.assertEqual(self.call("GET", f"{path}/export{of}secret={secret}")[0], 200)
             for wrong in (f"{path}{of}secret={secret}x", f"{path}{of}secret=", f"/1.0/images/aliases/busybox{of}secret={secret}"):
                 self.assertEqual(self.call("GET", wrong)[0], 404)
             self.assertEqual(self.call("DELETE", f"{path}{of}secret={secret}")[0], 403)
+            self.assertEqual([self.call("GET", f"{path}/export{of}secret={secret}")[0] for _ in range(2)], [200, 404])
+            self.assertEqual(self.call("GET", f"{path}{of}secret={secret}")[0], 404)
+
+    def test_a_secret_shows_its_image_for_a_moment(self):
+        path = self.daemon.get("/1.0/images")[0]
+        secret = self.daemon.request("POST", f"{path}/secret")[1]["metadata"]["metadata"]["secret"]
+        self.assertEqual(self.call("GET", f"/1.0/images?secret={secret}")[1]["metadata"], [])
+        self.assertEqual(self.call("GET", f"{path}?secret={secret}")[0], 200)
+        eventually(lambda: self.call("GET", f"{path}?secret={secret}")[0] == 404, "the description is hidden again")
+        self.assertEqual(self.call("GET", f"{path}/export?secret={secret}")[0], 200)
 
     def test_certificates_that_prove_nothing_are_refused(self):
         good = Identity(self.folder, "good")
