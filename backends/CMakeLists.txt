@@ -20,7 +20,7 @@ troupe_library(backends EXCEPT ${shared} USES troupe_helper_base CapnProto::capn
 troupe_compile_fast(troupe_backends)
 troupe_prelude(troupe_backends base <messages/prelude.hpp>)
 troupe_replaceable(backup/restic.cpp cloud/ceph_admin.cpp cloud/components.cpp cloud/host_disks.cpp
-  storage/run_program.cpp storage/storage_drivers_here.cpp)
+  storage/dir/overlay_probe.cpp storage/run_program.cpp storage/storage_drivers_here.cpp)
 # Only QEMU of the host's own architecture can use KVM.
 target_compile_definitions(troupe_backends PRIVATE TROUPE_HOST_ARCHITECTURE="${CMAKE_SYSTEM_PROCESSOR}")
 

@@ -8,7 +8,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-// The clocks, the random sources, locks and the database's writes, in place of those of the C and C++ libraries.
+// The clocks, the random sources, the process ID, locks and the database's writes, in place of those of the C and C++
+// libraries.
 
 using namespace troupe::sim;
 
@@ -37,6 +38,9 @@ extern "C" ssize_t getrandom(void* into, size_t size, unsigned flags) {
 }
 
 unsigned std::random_device::_M_getval() { return has_begun() ? random_below(UINT32_MAX) : 0; }
+
+// The dir driver puts it into file names. No real or simulated process has this ID.
+extern "C" pid_t getpid() noexcept { return (1 << 23) - 1; }
 
 // Blocking work may hold a mutex while simulated time passes.
 extern "C" int pthread_mutex_lock(pthread_mutex_t* mutex) noexcept {

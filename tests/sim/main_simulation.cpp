@@ -12,14 +12,17 @@
 #include "tests/sim/watcher.hpp"
 
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <openssl/rand.h>
 #include <sched.h>
 #include <set>
 #include <spdlog/sinks/base_sink.h>
 #include <sys/mount.h>
+#include <sys/personality.h>
 #include <sys/random.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 // simulation SEED [--documents | --backups | --losses | --damage] [--trace]: runs one seed. See
 // docs/internals/simulation.md.
@@ -32,11 +35,20 @@ namespace {
 void must(int result, const std::string& what) { require(result == 0, what + ": " + std::strerror(errno)); }
 
 void replace_proc_file(const std::string& name, const char* content) {
-  std::ofstream{"/run/" + name} << content;
-  must(mount(("/run/" + name).c_str(), ("/proc/" + name).c_str(), nullptr, MS_BIND, nullptr), "Cannot replace " + name);
+  auto fixed = "/run" / std::filesystem::path{name}.filename();
+  std::ofstream{fixed} << content;
+  must(mount(fixed.c_str(), ("/proc/" + name).c_str(), nullptr, MS_BIND, nullptr), "Cannot replace " + name);
 }
 
-// The run leaves nothing behind, and does not depend on the real host's load.
+// Containers that are keyed by pointers then have the same order in each run.
+void restart_with_fixed_addresses(char** argv) {
+  const int now = personality(0xffffffff);
+  if ((now & ADDR_NO_RANDOMIZE) != 0) return;
+  must(personality(now | ADDR_NO_RANDOMIZE) < 0, "Cannot turn off the randomization of addresses");
+  must(execv("/proc/self/exe", argv), "Cannot restart the simulation");
+}
+
+// The run leaves nothing behind, and reads nothing that changes with the real host's load, mounts or devices.
 void isolate() {
   must(unshare(CLONE_NEWNS | CLONE_NEWNET), "The simulation needs root for its namespaces");
   must(mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr), "Cannot make the mounts private");
@@ -45,8 +57,12 @@ void isolate() {
   replace_proc_file("stat", "cpu 0 0 0 0 0 0 0 0 0 0\n");
   replace_proc_file("meminfo", "MemTotal: 67108864 kB\nMemAvailable: 60000000 kB\n");
   replace_proc_file("cpuinfo", "");
-  for (const auto* path : {"/etc", "/var/log"})
+  replace_proc_file("self/mountinfo", "1 0 0:1 / / rw - tmpfs tmpfs rw\n");
+  replace_proc_file("sys/kernel/random/boot_id", "00000000-0000-4000-8000-000000000000\n");
+  for (const auto* path : {"/etc", "/sys", "/var/log"})
     must(mount("tmpfs", path, "tmpfs", 0, "mode=755"), "Cannot mount a tmpfs");
+  std::filesystem::create_directories("/sys/devices/system/cpu");
+  std::ofstream{"/sys/devices/system/cpu/online"} << "0-1\n";
   std::ofstream{"/etc/passwd"} << "root:x:0:0::/:\nceph:x:1:1::/:\n";
   std::ofstream{"/etc/nsswitch.conf"} << "passwd: files\n";
   static_cast<void>(raise_open_files());
@@ -104,6 +120,7 @@ void simulate(uint64_t seed) {
 } // namespace
 
 int main(int argc, char** argv) {
+  restart_with_fixed_addresses(argv);
   std::setvbuf(stdout, nullptr, _IOLBF, 0);
   auto seed = parse_number<uint64_t>(argc > 1 ? argv[1] : "");
   std::set<std::string_view> options{argv + std::min(argc, 2), argv + argc};

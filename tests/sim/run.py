@@ -31,10 +31,11 @@ def run(program: pathlib.Path, seed: int, *options: str) -> list[str]:
     return lines if lines and done.returncode in (0, 1) else [*lines, f"violation: the program ended with {done.returncode}"]
 
 
-def result_of(program: pathlib.Path, seed: int, *options: str) -> str:
+def result_of(program: pathlib.Path, seed: int, runs: int, *options: str) -> str:
     result = run(program, seed, *options)[-1]
-    if seed % REPEAT_EVERY == 0 and run(program, seed, *options)[-1] != result:
-        return "violation: a second run has another trace"
+    for number in range(2, (runs or (2 if seed % REPEAT_EVERY == 0 else 1)) + 1):
+        if run(program, seed, *options)[-1] != result:
+            return f"violation: run {number} has another trace"
     return result
 
 
@@ -51,6 +52,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="./dev sim", description=__doc__)
     parser.add_argument("--program", type=pathlib.Path, required=True, help=argparse.SUPPRESS)
     parser.add_argument("--jobs", type=int, default=1)
+    parser.add_argument("--runs", type=int, default=0, help="run each seed so many times, and compare their hashes")
     parser.add_argument("--documents", dest="scenario", action="store_const", const=["--documents"], default=[], help="compare plans with their runs")
     parser.add_argument("--backups", dest="scenario", action="store_const", const=["--backups"], help="a year of backup jobs")
     parser.add_argument("--losses", dest="scenario", action="store_const", const=["--losses"], help="compare forecasts of failures with the failovers")
@@ -60,7 +62,7 @@ def main() -> int:
     failed = []
     succeeded: collections.Counter[str] = collections.Counter()
     with ThreadPoolExecutor(options.jobs) as pool:
-        for seed, result in zip(options.seeds, pool.map(lambda seed: result_of(options.program, seed, *options.scenario), options.seeds)):
+        for seed, result in zip(options.seeds, pool.map(lambda seed: result_of(options.program, seed, options.runs, *options.scenario), options.seeds)):
             if result.startswith("passed: "):
                 succeeded.update(result.split()[2:])
             else:

@@ -3,10 +3,13 @@
 #include "backends/storage/ceph/rbd_mapper.hpp"
 #include "backends/storage/cephfs/cephfs_driver.hpp"
 #include "backends/storage/dir/dir_driver.hpp"
+#include "backends/storage/dir/overlay_probe.hpp"
 #include "backends/storage/storage_drivers.hpp"
 #include "backends/storage/volume_labels.hpp"
 #include "messages/try.hpp"
 #include "tests/sim/guests.hpp"
+
+#include <cerrno>
 
 namespace troupe {
 namespace {
@@ -96,5 +99,14 @@ std::span<const storage_driver_row> storage_drivers() {
 
 const rbd_mapper& host_rbd_mapper() { return kernel_rbd(); }
 const cephfs_mounter& host_cephfs_mounter() { return kernel_cephfs(); }
+
+// In place of backends/storage/dir/overlay_probe.cpp, whose process and thread would run beside the simulation.
+
+std::optional<bool> can_overlay_idmapped(const std::string&) { return false; }
+
+unique_fd make_probe_namespace() {
+  errno = ENOSYS;
+  return {};
+}
 
 } // namespace troupe

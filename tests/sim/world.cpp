@@ -30,7 +30,7 @@ struct world_state {
 };
 world_state* world = nullptr;
 
-// The hash covers each note, frame and random choice with its time. Each message draws its latency.
+// The hash covers each task, note, frame and random choice with its time.
 uint64_t mix(uint64_t value) {
   for (auto part : {value, static_cast<uint64_t>(now().count())}) world->hash = (world->hash ^ part) * 1099511628211;
   return value;
@@ -45,6 +45,7 @@ void run_next_task() {
   if (task.in && task.in->has_crashed) return world->dropped.push_back(std::move(task));
   if (task.in && task.in->paused_until > now())
     return void(world->queue.emplace(task.in->paused_until, std::move(task)));
+  mix(world->tasks);
   world->current = task.in;
   task.in ? task.in->run(task.run) : task.run();
 }
