@@ -239,6 +239,11 @@ class OneSystem(ClusterTest):
         self.assertIn("not authorized", lxc("cluster", "add", "far:mine", check=False).stderr)
         made = next(frame for _, frame in self.m3.events()[3] if frame["metadata"].get("source") == "/1.0/instances/own?project=shop")
         self.assertEqual(made["metadata"]["requestor"]["username"], client.fingerprint)
+        member = self.m1.get("/1.0/cluster/members/m1")["url"]
+        for server, problem in ((member, "cannot be reached"), (member.rsplit(":", 1)[0] + ":1", "does not have a public address")):
+            target = {"operation": f"{server}/1.0/operations/none", "certificate": self.m1.get("/1.0")["environment"]["certificate"], "secrets": {"control": "a", "fs": "b"}}
+            sent = lxc("query", "-X", "POST", "far:/1.0/instances/own?project=shop", "-d", json.dumps({"migration": True, "target": target}))
+            self.assertIn(problem, self.m1.get(f"/1.0/operations/{json.loads(sent.stdout)['id']}/wait")["err"])
         lxc("delete", "far:own")
         self.m1.lxc("init", "--empty", "outside", "--target", "m2")
         moved = self.m1.request("POST", "/1.0/instances/outside", {"name": "outside", "migration": True, "project": "shop"})

@@ -6,7 +6,7 @@ import unittest
 
 from identities import context_of
 from migration_test import Pair
-from troupe_e2e import eventually
+from troupe_e2e import BIN, eventually, run
 
 
 class ImageCopiesTest(Pair):
@@ -27,6 +27,10 @@ class ImageCopiesTest(Pair):
                 self.assertFalse(image["cached"])
                 self.assertEqual({alias["name"] for alias in image["aliases"]}, {f"by-{mode}", "busybox"})
                 self.assertEqual(self.far.outcome("DELETE", f"/1.0/images/{self.fingerprint}"), (200, ""))
+
+    def test_our_own_client_copies_a_private_image(self):
+        run(BIN / "troupe", "image", "copy", "near:busybox", "far:", env=self.client.env)
+        self.assertFalse(self.far.get(f"/1.0/images/{self.fingerprint}")["public"])
 
     def test_a_container_is_launched_from_another_servers_private_image(self):
         name = self.far.name("there")
