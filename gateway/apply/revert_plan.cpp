@@ -93,7 +93,7 @@ private:
     bool is_new = created_.contains(of.key()) || created_.contains(applied_key("", "/1.0/projects/" + of.project));
     if ((is_new && verb != "created") || (verb == "updated" && event.getChanges().size() == 0)) return {};
     if (auto deleted = deleted_.find(of.key()); deleted != deleted_.end()) {
-      if (verb == "stopped" && !deleted->second)
+      if (has_word("stopped shutdown", verb) && !deleted->second)
         session_.earlier.push_back({"start", of, {{{"state"}, "stopped", "running"}}});
       return {};
     }
