@@ -21,6 +21,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/refresh_guard.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "actors/resources/secrets.hpp"
 #include "actors/storage/pools.hpp"
@@ -316,6 +317,9 @@ outcome<std::shared_ptr<saga>> make_saga(const envelope<schema::CreateInstance>&
                                                 "/1.0/instances/" + whom.name,
                                                 {{"type", std::string{word_of(it.type)}}, {"storage-pool", pool}}));
   if (from.from) copy_snapshots(*plan, it, *from.from, overrides);
+  if (from.from)
+    plan->commit.writes.push_back(
+        record_original({table::instances, record}, id_of_record(it.records, from.from->instance).id));
   if (from.from)
     copy_declared_secrets(plan->commit, it.records,
                           request.body.read([](auto post) { return text(post.getSource().getProject()); }),
