@@ -4,6 +4,7 @@
 #include "actors/storage/volumes.hpp"
 #include "gateway/migration/beginning.hpp"
 #include "gateway/rest/cluster/routes.hpp"
+#include "gateway/rest/views.hpp"
 #include "messages/json_text.hpp"
 
 #include <nlohmann/json.hpp>
@@ -18,6 +19,7 @@ std::string shown(const migration_secrets& secrets) {
 void send(const rest_request& from, outcome<sending> what) {
   if (!what) return reply_error(from, what.error());
   if (what->to) restrict_to_project(what->to->where, from.with().db.read(), from.head->who, from.project);
+  what->view = from.http->parameter("view");
   auto out = gather(from.with(), *what);
   if (!out) return reply_error(from, out.error());
   auto begun = [from, what = *what,
@@ -45,6 +47,7 @@ bool asks_to_send(schema::RenameInstance::Reader post) {
 
 void send_migration(const rest_request& from, schema::RenameInstance::Reader post) {
   auto what = sending_of(*from.head, from.parameter(0), post);
+  if (what && !from.http->parameter("view-action").empty()) return change_source_view(from);
   // A move is recognized by the UUID in the target's request. Only lxc and incus are known to omit it from copies,
   // so the source is not paused for other clients. The guard protects its writes either way (move_guard.hpp).
   auto client = from.http->header("User-Agent");

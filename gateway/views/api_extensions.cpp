@@ -387,6 +387,7 @@ constexpr std::string_view extension_names[] = {
     "acme",
     "auth_bearer",
     "troupe_move_rounds",
+    "troupe_migration_views",
     "troupe_network_doctor",    // ours: see docs/how-to/firewalls.md
     "troupe_acl_decision",      // ours: see docs/how-to/network-acls.md
     "troupe_event_cursor",      // ours: see docs/reference/events.md
