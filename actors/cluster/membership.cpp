@@ -2,17 +2,23 @@
 
 #include "actors/cluster/member_change.hpp"
 #include "actors/cluster/placement_records.hpp"
+#include "actors/records/bucket_records.hpp"
+#include "actors/records/field_values.hpp"
+#include "actors/records/job_records.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/move_records.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/trash_records.hpp"
+#include "messages/network_zone.capnp.h"
 #include "persist/keys.hpp"
 #include "persist/migrations.hpp"
 #include "persist/origins.hpp"
 #include "persist/replication/log.hpp"
 #include "persist/replication/replica.hpp"
+#include "persist/tables.hpp"
+#include "runtime/base/uuid.hpp"
 
 namespace troupe {
 namespace {
@@ -26,6 +32,7 @@ constexpr table tables_left_behind[] = {table::config,     table::sinks,       t
                                         table::identities, table::auth_groups, table::identity_provider_groups};
 
 std::string shut_out_key(const std::string& fingerprint) { return "shut out/" + fingerprint; }
+std::string secrets_erased_key(const std::string& fingerprint) { return "secrets erased/" + fingerprint; }
 
 // Such an operation was planned for a server without a cluster.
 outcome<void> check_at_rest(const snapshot& records, std::initializer_list<std::string_view> kinds) {
@@ -118,6 +125,34 @@ void keep_own_images(batch& into, const snapshot& records) {
   }
 }
 
+// The state of a job has its last password.
+void erase_jobs(batch& into, const snapshot& records) {
+  for (const auto& job : all_jobs(records)) {
+    into.writes.push_back(erase(*table_named(job.kind->table), job.name));
+    erase_all(into, records, table::counters, job_state_prefix(*job.kind, job.name));
+  }
+}
+
+// The networks that stay still need their zones.
+void erase_zone_peers(batch& into, const snapshot& records) {
+  auto where = network_tables().zones;
+  for (const auto& key : keys_of(records, where)) {
+    auto zone = *load<schema::NetworkZone>(records, where, key);
+    auto config = config_in(zone);
+    if (std::erase_if(config, [](const auto& entry) { return entry.first.starts_with("peers."); }) > 0)
+      into.writes.push_back(put(where, key, with_config(zone, config)));
+  }
+}
+
+// The records of documents have the values that were applied, also the secret ones.
+void erase_cluster_secrets(batch& into, const snapshot& records) {
+  erase_jobs(into, records);
+  erase_zone_peers(into, records);
+  erase_all(into, records, bucket_keys_table());
+  erase_all(into, records, table::documents);
+  erase_all(into, records, table::counters, applied_prefix);
+}
+
 std::optional<message<schema::Peers>> peers_ahead_of_tables(const snapshot& records) {
   auto told = load<schema::Peers>(records, table::meta, peers_key);
   bool is_newer = told && told->read([](auto p) { return p.getApplied(); }) > replication::read_applied(records);
@@ -197,6 +232,7 @@ batch dissolving_batch(const snapshot& records) {
   for (auto where : tables_of_membership) erase_all(out, records, where);
   for (auto where : {table::pools, table::networks}) erase_all(out, records, where);
   erase_all(out, records, table::meta, "cluster/");
+  out.writes.push_back(erase(table::meta, former_certificate_key)); // of an earlier cluster
   for (std::string_view prefix :
        {std::string_view{move_prefix}, placement_index_prefix, {shared_subscription_prefix}, {sink_progress_prefix}})
     erase_all(out, records, table::counters, prefix);
@@ -214,10 +250,14 @@ batch dissolving_batch(const snapshot& records) {
 
 batch leaving_batch(const snapshot& records) {
   auto out = dissolving_batch(records);
-  if (replication::read_applied(records) > 0) { // else it never got the cluster's records, and these are its own
+  bool has_joined = replication::read_applied(records) > 0; // else it never got the cluster's records
+  if (has_joined) {
     for (auto where : tables_left_behind) erase_all(out, records, where);
     keep_own_images(out, records);
+    erase_cluster_secrets(out, records);
   }
+  if (has_joined || !records.get(table::counters, installation_id_key))
+    out.writes.push_back({table::counters, installation_id_key, has_joined ? make_uuid_v4() : ""});
   out.writes.push_back({table::meta, former_certificate_key, cluster_certificate(records)});
   return out;
 }
@@ -233,6 +273,19 @@ write shut_out(const std::string& fingerprint) { return {table::cluster_facts, s
 
 bool is_shut_out(const snapshot& records, const std::string& fingerprint) {
   return records.get(table::cluster_facts, shut_out_key(fingerprint)).has_value();
+}
+
+write leaves_without_secrets(const std::string& fingerprint) {
+  return {table::cluster_facts, secrets_erased_key(fingerprint), ""};
+}
+
+size_t members_removed_with_secrets(const snapshot& records) {
+  auto prefix = shut_out_key("");
+  auto removed = keys_of(records, table::cluster_facts, prefix);
+  std::erase_if(removed, [&](const std::string& key) {
+    return records.get(table::cluster_facts, secrets_erased_key(key.substr(prefix.size()))).has_value();
+  });
+  return removed.size();
 }
 
 message<schema::Peers> known_peers(const services& with) {

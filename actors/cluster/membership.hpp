@@ -22,7 +22,12 @@ outcome<void> check_may_join(const snapshot& records, bool as_witness);
 outcome<batch> joining_batch(const snapshot& records, schema::JoinAnswer::Reader answer, const pair_record& own,
                              bool as_witness);
 
-/// The server keeps its own instances and volumes and what they need. It trusts nobody any more.
+/// Key of table::counters, on a server that has left a cluster. If its value is not empty, backups name the server by
+/// it instead of by the ID that the cluster still has. Release 1.0.553 and earlier do not set it.
+inline constexpr const char* installation_id_key = "installation ID";
+
+/// The server keeps its own instances and volumes and what they need. It trusts nobody any more, and has neither the
+/// cluster's jobs nor their passwords.
 batch leaving_batch(const snapshot& records);
 /// The same for the only member, which also keeps the config, the trusted clients and its certificate.
 batch dissolving_batch(const snapshot& records);
@@ -32,6 +37,10 @@ void erase_with_parts(batch& into, const snapshot& records, const record_key& th
 /// The server that shows that certificate is no member for the others, and is told so when it asks.
 write shut_out(const std::string& fingerprint);
 bool is_shut_out(const snapshot& records, const std::string& fingerprint);
+/// Notes that this server leaves in good order, with a release that then erases the cluster's secrets.
+write leaves_without_secrets(const std::string& fingerprint);
+/// How many servers have been shut out without that note.
+size_t members_removed_with_secrets(const snapshot& records);
 
 /// The members as the tables say them, or as another member has, if that is newer.
 message<schema::Peers> known_peers(const services& with);

@@ -1,5 +1,6 @@
 #include "actors/config/server_keys.hpp"
 #include "actors/config/value_forms.hpp"
+#include "actors/jobs/former_members.hpp"
 #include "actors/jobs/job_status.hpp"
 #include "messages/try.hpp"
 
@@ -76,6 +77,16 @@ outcome<void> validate_backup_job(resource_change& change) {
   return settle_job_config(change, config);
 }
 
+outcome<void> apply_backup_job(resource_change& change) {
+  TRY(common_job_hooks().apply(change));
+  auto password = [](capnp::DynamicStruct::Reader spec) {
+    return to_map(spec.as<schema::JobSpec>().getConfig())["password"];
+  };
+  if (change.creates() || (change.updates() && password(change.before) != password(change.after.asReader())))
+    change.plan.commit.writes.push_back(put_fresh_password(change.records, *change.id.kind, change.name()));
+  return {};
+}
+
 } // namespace
 
 resource_hooks backup_job_hooks() {
@@ -83,6 +94,7 @@ resource_hooks backup_job_hooks() {
   hooks.example = R"({"name": "nightly", "config": {"repository": "/mnt/backups/troupe", "password": "change me"}})";
   hooks.keys = backup_job_keys;
   hooks.validate = validate_backup_job;
+  hooks.apply = apply_backup_job;
   return hooks;
 }
 

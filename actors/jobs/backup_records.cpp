@@ -1,4 +1,6 @@
+#include "actors/cluster/membership.hpp"
 #include "actors/jobs/backups.hpp"
+#include "actors/jobs/repository_state.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "backends/host/replace_file.hpp"
@@ -36,7 +38,10 @@ outcome<std::string> origin_of_untagged(job_run& run, const stored_backup& backu
 
 } // namespace
 
-std::string installation_id(const snapshot& records) { return id_of_record(records, {table::projects, "default"}).id; }
+std::string installation_id(const snapshot& records) {
+  std::string own{records.get(table::counters, installation_id_key).value_or("")};
+  return own.empty() ? id_of_record(records, {table::projects, "default"}).id : own;
+}
 
 backup_owner owner_of_backups(const job_run& run) {
   return {run.setting("host"), run.job.name, installation_id(run.context.records()), run.job.created_at,
@@ -96,6 +101,7 @@ outcome<std::vector<stored_backup>> identified_backups(job_run& run) {
   auto all = TRY(in_repository(run, list_backups));
   auto owner = owner_of_backups(run);
   for (auto& one : all) {
+    if (one.of.type == unreadable_backup) run.findings->is_damaged = true;
     if (!one.of.origin.empty() || one.of.type == "server" || !owner.has_names_of(one)) continue;
     auto origin = origin_of_untagged(run, one);
     if (origin || origin.error().code != fault::not_found)
@@ -151,6 +157,7 @@ outcome<std::vector<stored_backup>> reconciled_backups(job_run& run) {
   if (!before.empty()) TRY(run.context.commit_planned(correct));
   if (!run.state().read([](auto s) { return s.getHasRecords(); }))
     TRY(run.change_state([](auto s) { s.setHasRecords(true); }));
+  TRY(clear_unavailability(run));
   return all;
 }
 

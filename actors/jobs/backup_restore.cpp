@@ -225,8 +225,7 @@ private:
 
   /// Points the disk to its restored or renamed volume. Returns whether the instance may write to what it then names.
   bool attach(const snapshot& records, config_map& disk, const std::string& id, const restore_target& to) const {
-    if (!is_custom_disk(disk))
-      return !to.is_copy || !(get(disk, "source").starts_with('/') || get(disk, "source").starts_with("ceph"));
+    if (!is_custom_disk(disk)) return !to.is_copy || !is_host_disk(disk);
     auto place = volume_of_disk(records, to.head.project, disk);
     auto original = record_with_id(records, id);
     bool is_restored = !id.empty() && volumes_.contains(id);
@@ -307,6 +306,8 @@ private:
     mark_for_replication(draft.config, run_.context.records(), to);
     override_keys(draft.config, wanted_.config);
     TRY(settle_devices(index, to, draft.profiles, volume_ids, draft.devices));
+    for (const auto& [name, disk] : uncovered_host_disks(index.expanded()))
+      run_.warnings->add("The backup does not have the data of " + title_of_disk(name, disk));
     if (to.head.to_trash) trashed_.emplace(table::instances, in_project(to.head.project, to.name));
     request.name = to.name;
     request.pool = to.pool;

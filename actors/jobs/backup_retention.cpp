@@ -1,7 +1,9 @@
 #include "actors/jobs/backups.hpp"
+#include "actors/jobs/former_members.hpp"
 #include "actors/jobs/job_status.hpp"
 #include "actors/records/cluster_features.hpp"
 #include "backends/backup/reserve.hpp"
+#include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
@@ -21,6 +23,21 @@ outcome<void> check_may_delete(const job_run& run) {
   return fail(fault::forbidden, "The job is append-only; do this on the server that prunes the repository");
 }
 
+config_map retention_settings(config_map config) {
+  std::erase_if(config, [](const auto& entry) {
+    return !matches_key("keep. append_only claim host paused repository", entry.first);
+  });
+  return config;
+}
+
+// The run may have begun hours ago, or with the records that its member had before an absence.
+outcome<void> confirm_deletion(const job_run& run) {
+  TRY(confirm_membership(run));
+  auto now = TRY(find_job(run.context.records(), run.job.kind->type, run.job.name));
+  if (retention_settings(now.config) == retention_settings(run.job.config)) return {};
+  return fail(fault::precondition, "The job's settings have changed meanwhile, so it deletes nothing; run it again");
+}
+
 outcome<void> announce_backup(const job_run& run, const char* verb, const std::vector<stored_backup>& backups) {
   batch out;
   for (const auto& one : backups)
@@ -33,6 +50,7 @@ outcome<void> announce_backup(const job_run& run, const char* verb, const std::v
 outcome<void> forget_and_compare(job_run& run, std::vector<stored_backup> backups) {
   std::set<std::string> ids, left;
   for (const auto& one : backups) ids.insert(one.id);
+  TRY(confirm_deletion(run));
   TRY(with_reserve(run, [&] { return in_repository(run, forget_in_repository, ids); }));
   TRY(run.change_state([](auto state) { state.setDeletions(state.getDeletions() + 1); }));
   for (const auto& one : TRY(reconciled_backups(run))) left.insert(one.id);
@@ -49,6 +67,7 @@ outcome<void> free_space(job_run& run, bool must_prune) {
     deletions += stored_job_state(records, run.job, member).read([](auto s) { return s.getDeletions(); });
   bool is_due = owns_repository(run) && deletions != run.state().read([](auto s) { return s.getPrunedDeletions(); });
   if (!must_prune && !is_due) return {};
+  TRY(confirm_deletion(run));
   bool is_full = false;
   TRY(with_reserve(run, [&]() -> outcome<void> {
     if (std::exchange(is_full, true)) TRY(in_repository(run, prune_repository, false));
@@ -119,6 +138,7 @@ outcome<void> pin_stored(job_run& run, const std::string& id, bool is_pinned) {
   TRY(check_may_delete(run));
   if (!all_members_have_format(run.context.records(), pinning_format))
     return fail(fault::unsupported, "Pinning needs a newer release on all cluster members; upgrade them first");
+  TRY(confirm_membership(run));
   auto backup = TRY(find_backup(TRY(in_repository(run, list_backups)), id));
   TRY(with_reserve(run, [&] { return in_repository(run, pin_backup, backup.id, is_pinned); }));
   for (const auto& one : TRY(in_repository(run, list_backups))) {

@@ -1,5 +1,8 @@
+#include "actors/jobs/backup_status.hpp"
 #include "actors/jobs/backups.hpp"
+#include "actors/jobs/former_members.hpp"
 #include "actors/jobs/job_status.hpp"
+#include "actors/jobs/repository_state.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "messages/try.hpp"
@@ -67,8 +70,9 @@ public:
   }
 
   outcome<void> store_settings() {
-    auto subject = installation_id(run_.context.records());
+    auto subject = id_of_record(run_.context.records(), {table::projects, "default"}).id;
     if (run_.is_dry || is_stored(subject)) return {};
+    TRY(confirm_membership(run_));
     auto done = store_configuration(run_);
     TRY(free_space_once(done) ? store_configuration(run_) : done);
     return run_.context.commit({{}, {put_stored(run_, subject, now_ns())}});
@@ -114,6 +118,17 @@ private:
     }
     stored_ += result.is_stored ? 1 : 0;
     run_.report({item_title(item.key), "store", item.subject, result.detail}, result.done);
+    if (result.done && item.key.first == table::instances) warn_of_host_disks(item);
+  }
+
+  void warn_of_host_disks(const selected_item& item) {
+    auto records = run_.context.records();
+    auto spec = load<schema::InstanceSpec>(records, item.key.first, item.key.second);
+    if (!spec) return;
+    for (const auto& [name, disk] : uncovered_host_disks(spec->read([&](auto s) { return expand(records, s); })))
+      run_.report({item_title(item.key), "warning", item.subject,
+                   "No backup has " + title_of_disk(name, disk) + ". Move that data to a custom volume, or add " +
+                       guest_path_of_disk(name, disk) + " to backups.exclude"});
   }
 
   job_run& run_;
@@ -126,16 +141,17 @@ outcome<void> finish_run(job_run& run) {
   bool is_new = run.is_dry && !in_repository(run, open_repository);
   if (!is_new && has_retention(run.job.config) && run.setting("prune.schedule").empty())
     return remove_expired_backups(run, false);
-  if (run.is_dry || run.state().read([](auto s) { return s.getHasRecords(); })) return {};
+  bool has_records = run.state().read([](auto s) { return s.getHasRecords(); });
+  if (run.is_dry || (has_records && !has_unavailable_repository(run.context.records(), run.job))) return {};
   return reconciled_backups(run).map([](auto&&) {});
 }
 
 } // namespace
 
-bool owns_repository(const job_run& run) {
-  auto records = run.with.db.read();
+bool is_first_online_member(const snapshot& records) {
   for (const auto& member : all_members(records))
-    if (member.online && !member.is_witness) return member.id == own_member(records);
+    if (member.online && !member.is_witness && member.state != member_state::LEAVING)
+      return member.id == own_member(records);
   return true;
 }
 

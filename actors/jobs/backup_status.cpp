@@ -2,14 +2,19 @@
 
 #include "actors/jobs/backups.hpp"
 #include "actors/jobs/job_status.hpp"
+#include "actors/jobs/repository_state.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
+#include "actors/records/shared_pools.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "actors/storage/volume_snapshots.hpp"
+#include "backends/backup/stored_files.hpp"
 #include "messages/rights.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/base/uuid.hpp"
+
+#include <fnmatch.h>
 
 namespace troupe {
 namespace {
@@ -17,8 +22,8 @@ namespace {
 constexpr const char* replica_report_prefix = "replica report/";
 
 /// From the worst to the best.
-enum protection_state : uint8_t { unprotected, damaged, pending, overdue, current };
-constexpr const char* protection_names[] = {"unprotected", "damaged", "pending", "overdue", "ok"};
+enum protection_state : uint8_t { unprotected, unavailable, damaged, pending, overdue, current };
+constexpr const char* protection_names[] = {"unprotected", "unavailable", "damaged", "pending", "overdue", "ok"};
 
 protection_state state_of_copy(int64_t copied_at, int64_t overdue_at) {
   if (overdue_at != 0 && overdue_at <= now_ns()) return overdue;
@@ -33,23 +38,33 @@ int64_t last_run_without_records(const snapshot& records, const job_record& job,
   });
 }
 
-// A new backup may refer to the damaged data too.
-bool has_damaged_repository(const snapshot& records, const job_record& job) {
-  return std::ranges::any_of(members_of_job(records, job), [&](member_id member) {
-    return stored_job_state(records, job, member).read([](auto s) {
-      return view(s.getVerify().getError()).starts_with("The repository is damaged");
-    });
+std::vector<std::string> excluded_titles(const config_map& config) {
+  std::vector<std::string> out;
+  for (const auto& path : words_of(get(config, "backups.exclude"))) out.push_back(path + " (excluded)");
+  return out;
+}
+
+// A pattern also excludes what is below it, and "/data/*" all that the disk at /data has.
+bool is_excluded_disk(const config_map& config, const std::string& name, const config_map& disk) {
+  auto path = normal_guest_path(guest_path_of_disk(name, disk)) + '/';
+  return std::ranges::any_of(words_of(get(config, "backups.exclude")), [&](const std::string& pattern) {
+    auto normal = normal_guest_path(pattern);
+    return !normal.empty() && fnmatch(normal.c_str(), path.c_str(), FNM_PATHNAME | FNM_LEADING_DIR) == 0;
   });
 }
 
-void set_uncovered(schema::BackupStatus::Builder out, const config_map& config, const device_map& devices) {
-  std::vector<std::string> paths;
-  for (const auto& path : words_of(get(config, "backups.exclude"))) paths.push_back(path + " (excluded)");
-  for (const auto& [name, device] : devices)
-    if (auto source = get(device, "source"); get(device, "type") == "disk" && !is_custom_disk(device) &&
-                                             (source.starts_with('/') || source.starts_with("ceph")))
-      paths.push_back(std::string{source} + " (disk " + name + ')');
-  fill(out.initUncovered(count(paths)), paths);
+bool disk_needs_backup(const config_map& config, const std::string& name, const config_map& disk) {
+  return !is_true(get(disk, "readonly")) && !is_excluded_disk(config, name, disk);
+}
+
+bool is_excluded_by_its_users(const snapshot& records, const volume_place& where) {
+  auto users = instances_with_volume(records, where);
+  for (const auto& user : users)
+    for (auto effective = user.read([&](auto s) { return expand(records, s); });
+         const auto& [name, disk] : effective.devices)
+      if (is_disk_of(records, effective.project, disk, where) && !is_excluded_disk(effective.config, name, disk))
+        return false;
+  return !users.empty();
 }
 
 template <class Reader>
@@ -59,12 +74,36 @@ bool is_standby_copy(Reader spec) {
 
 } // namespace
 
+bool is_host_disk(const config_map& device) {
+  auto source = get(device, "source");
+  return get(device, "type") == "disk" && !is_custom_disk(device) &&
+         (source.starts_with('/') || source.starts_with("ceph"));
+}
+
+std::string guest_path_of_disk(const std::string& name, const config_map& disk) {
+  return get(disk, "path").empty() ? "/dev/" + name : std::string{get(disk, "path")};
+}
+
+std::string title_of_disk(const std::string& name, const config_map& disk) {
+  std::string source{get(disk, "source")};
+  return (is_custom_disk(disk) ? in_project(get(disk, "pool"), source) : source) + " (disk " + name + ')';
+}
+
+device_map uncovered_host_disks(const expansion& effective) {
+  device_map out;
+  for (const auto& [name, device] : effective.devices)
+    if (is_host_disk(device) && disk_needs_backup(effective.config, name, device)) out.emplace(name, device);
+  return out;
+}
+
 backup_status_reader::backup_status_reader(const snapshot& records, const principal& who)
     : records_{records}, who_{who} {
   for (const auto& job : all_jobs(records))
     if (job.is_backup()) jobs_.emplace_back(job, select_for_backup(records, job).everywhere);
-  for (const auto& [job, selected] : jobs_)
+  for (const auto& [job, selected] : jobs_) {
     if (has_damaged_repository(records, job)) damaged_jobs_.insert(job.name);
+    if (has_unavailable_repository(records, job)) unavailable_jobs_.insert(job.name);
+  }
   for (const auto& key : keys_of(records, table::counters, replica_report_prefix))
     load<schema::ReplicaReport>(records, table::counters, key)->read([&](auto report) {
       for (auto one : report.getReplicas())
@@ -87,9 +126,10 @@ void backup_status_reader::add_protection(schema::BackupStatus::Builder out, con
         stored_at = ran_at;
       jobs.push_back(job.name);
       auto due = overdue_at(job, std::max(stored_at, created_at));
-      if (stored_at != 0 || (due && !is_paused(job)))
-        state = std::max(
-            state, damaged_jobs_.contains(job.name) ? damaged : state_of_copy(stored_at, due.value_or(0) * second_ns));
+      auto own = state_of_copy(stored_at, due.value_or(0) * second_ns);
+      if (stored_at != 0 && unavailable_jobs_.contains(job.name)) own = unavailable;
+      if (damaged_jobs_.contains(job.name)) own = damaged;
+      if (stored_at != 0 || (due && !is_paused(job))) state = std::max(state, own);
     }
     out.setLastJobAt(std::max(out.getLastJobAt(), stored_at));
     out.setLastTestAt(std::max(out.getLastTestAt(), tested_at));
@@ -107,6 +147,25 @@ void backup_status_reader::add_protection(schema::BackupStatus::Builder out, con
   fill(out.initReplicas(count(replicas)), replicas);
 }
 
+bool backup_status_reader::is_unprotected_volume(const std::string& project, const config_map& disk) const {
+  if (!is_custom_disk(disk)) return false;
+  auto volume = find_volume(records_, volume_of_disk(records_, project, disk));
+  return volume && content_of(*volume) != "iso" &&
+         of(*volume).read([](auto status) { return status.getState() == "unprotected"; });
+}
+
+void backup_status_reader::add_gaps(schema::BackupStatus::Builder out, const expansion& effective,
+                                    bool has_files) const {
+  auto titles = excluded_titles(has_files ? effective.config : config_map{});
+  bool is_covered = out.asReader().getState() == "ok";
+  for (const auto& [name, disk] : effective.devices) {
+    if (!is_host_disk(disk) && !(is_covered && is_unprotected_volume(effective.project, disk))) continue;
+    titles.push_back(title_of_disk(name, disk));
+    if (is_covered && disk_needs_backup(effective.config, name, disk)) out.setState("incomplete");
+  }
+  fill(out.initUncovered(count(titles)), titles);
+}
+
 backup_status_record backup_status_reader::of(schema::InstanceSpec::Reader instance, const expansion& effective) const {
   auto project = text(instance.getProject()), name = text(instance.getName());
   auto created_at = [](auto record) { return record.getCreatedAt(); };
@@ -122,10 +181,9 @@ backup_status_record backup_status_reader::of(schema::InstanceSpec::Reader insta
       out.setLastBackupAt(backup.read(created_at));
     }
     out.setType(std::string{word_of(instance.getType())});
-    set_uncovered(out, instance.getType() == schema::InstanceType::CONTAINER ? effective.config : config_map{},
-                  effective.devices);
     add_protection(out, {table::instances, in_project(project, name)}, instance.getCreatedAt(),
                    instance.getEphemeral() || is_verification(instance) || is_standby_copy(instance));
+    add_gaps(out, effective, instance.getType() == schema::InstanceType::CONTAINER);
   });
 }
 
@@ -140,10 +198,12 @@ backup_status_record backup_status_reader::of(const volume_record& volume) const
     auto snapshots = snapshots_of(records_, where);
     out.setSnapshots(count(snapshots));
     if (!snapshots.empty()) out.setLastSnapshotAt(snapshots.back().read(created_at));
-    set_uncovered(out, is_disk(content_of(volume)) ? config_map{} : config_in(volume), {});
+    auto titles = excluded_titles(is_disk(content_of(volume)) ? config_map{} : config_in(volume));
+    fill(out.initUncovered(count(titles)), titles);
     add_protection(out, {table::custom_volumes, where.key()}, volume.read(created_at),
                    !check_not_server_volume(volume) || is_in_drill(where.project, config_in(volume)) ||
                        volume.read([](auto v) { return is_standby_copy(v); }));
+    if (out.asReader().getState() == "unprotected" && is_excluded_by_its_users(records_, where)) out.setState("exempt");
   });
 }
 

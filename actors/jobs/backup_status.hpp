@@ -8,6 +8,15 @@ namespace troupe {
 
 using backup_status_record = message<schema::BackupStatus>;
 
+/// Whether the device is a disk from a path of the host, or from Ceph outside of the pools. No backup has its data.
+bool is_host_disk(const config_map& device);
+/// The path by which backups.exclude names a disk: its mount point, or /dev/NAME if it has none.
+std::string guest_path_of_disk(const std::string& name, const config_map& disk);
+/// "/srv/db (disk data)"
+std::string title_of_disk(const std::string& name, const config_map& disk);
+/// The host disks that the instance can write to, and that its backups.exclude does not name.
+device_map uncovered_host_disks(const expansion& effective);
+
 /// Finds the snapshots, backups and replicas of instances and volumes, from the records alone. The read view must
 /// outlive it.
 class backup_status_reader {
@@ -25,13 +34,16 @@ private:
     std::string name;
     int64_t updated_at, tested_at, overdue_at;
   };
+  /// Lists what no backup of the instance has, and changes the state "ok" if it can write there.
+  void add_gaps(schema::BackupStatus::Builder out, const expansion& effective, bool has_files) const;
+  bool is_unprotected_volume(const std::string& project, const config_map& disk) const;
   void add_protection(schema::BackupStatus::Builder out, const record_key& of, int64_t created_at,
                       bool is_exempt) const;
 
   const snapshot& records_;
   const principal& who_;
   std::vector<std::pair<job_record, std::set<record_key>>> jobs_; // with what each selects
-  std::set<std::string> damaged_jobs_;
+  std::set<std::string> damaged_jobs_, unavailable_jobs_;
   std::multimap<std::string, reported_replica> replicas_; // by the ID of the source
 };
 

@@ -1,6 +1,7 @@
 #include "actors/jobs/backups.hpp"
 #include "actors/jobs/drill.hpp"
 #include "actors/jobs/job_status.hpp"
+#include "actors/jobs/repository_state.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "messages/time.hpp"
@@ -98,6 +99,29 @@ bool is_left_to_other_members(const snapshot& records, const job_record& job) {
   return !has_stored(own_member(records)) && std::ranges::any_of(members_of_job(records, job), has_stored);
 }
 
+outcome<void> check_stored_data(job_run& run, int percent) {
+  TRY(check_password(run));
+  TRY(in_repository(run, check_repository_keys));
+  if (run.is_dry) return {};
+  run.show("Checking the repository");
+  return in_repository(run, check_repository, percent);
+}
+
+// A sample may miss the damaged part, so only a check of all data proves a repair.
+outcome<std::vector<stored_backup>> checked_backups(job_run& run) {
+  auto damage = present_damage(run);
+  bool was_damaged = has_damaged_repository(run.context.records(), run.job);
+  int percent = was_damaged ? 100 : parse_number<int>(run.setting("verify.data")).value_or(0);
+  auto checked = run.context.step({"check", "Check the repository"}, [&] { return check_stored_data(run, percent); });
+  if (!checked && was_damaged) run.findings->is_damaged = true; // this error replaces one that may be the only record
+  TRY(checked);
+  run.report({"The repository", "check", "",
+              std::to_string(percent) + " % of its data" + (was_damaged ? ", because it was damaged" : "")});
+  auto all = TRY(reconciled_backups(run));
+  TRY(clear_damage(run, damage));
+  return all;
+}
+
 outcome<drill_source::instance> instance_for_drill(job_run& run, const stored_backup& backup,
                                                    const backup_selection& selected) {
   auto index = TRY(read_stored_index(run, backup.id));
@@ -141,15 +165,7 @@ outcome<void> verify_backups(job_run& run) {
   run.note("The selection", selected.completeness);
   bool stores_nothing = selected.all().empty() && !stores_configuration(run);
   if (stores_nothing && is_left_to_other_members(run.with.db.read(), run.job)) return run.result();
-  TRY(run.context.step({"check", "Check the repository"}, [&]() -> outcome<void> {
-    TRY(check_password(run));
-    TRY(in_repository(run, check_repository_keys));
-    if (run.is_dry) return {};
-    run.show("Checking the repository");
-    return in_repository(run, check_repository, parse_number<int>(run.setting("verify.data")).value_or(0));
-  }));
-  run.report({"The repository", "check", "", run.setting("verify.data") + " % of its data"});
-  backup_finder backups{run, TRY(reconciled_backups(run))};
+  backup_finder backups{run, TRY(checked_backups(run))};
   if (auto found = backups.find("server"); stores_configuration(run))
     run.report({"The configuration", "find", "", age_of_backup(found)}, found.map([](auto&&) {}));
   check_selected(run, selected, backups);

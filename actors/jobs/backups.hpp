@@ -41,8 +41,9 @@ outcome<void> change_password(job_run& run);
 
 // backup_run.cpp
 
-/// Whether this is the first online member, which stores the configuration and prunes the repository.
-bool owns_repository(const job_run& run);
+/// It stores the configuration and prunes the repository. A server without a cluster is the first one too.
+bool is_first_online_member(const snapshot& records);
+inline bool owns_repository(const job_run& run) { return is_first_online_member(run.with.db.read()); }
 bool stores_configuration(const job_run& run);
 /// Stores what the job selects on this member, and applies the retention.
 outcome<void> run_backups(job_run& run);
@@ -67,7 +68,8 @@ outcome<void> prepare_repository(job_run& run);
 
 // backup_records.cpp
 
-/// The ID of the project default stands for the server or cluster: a recovery does not bring it back.
+/// Stands for the server or cluster. It is the ID of the project default, which a recovery does not bring back, unless
+/// the server has left a cluster.
 std::string installation_id(const snapshot& records);
 backup_owner owner_of_backups(const job_run& run);
 /// What distinguishes an instance, a volume or a job's configuration from its namesakes without an ID. A rename keeps

@@ -1,9 +1,11 @@
 #include "actors/jobs/backup_status.hpp"
 #include "actors/jobs/backups.hpp"
 #include "actors/jobs/drill.hpp"
+#include "actors/jobs/former_members.hpp"
 #include "actors/jobs/job_status.hpp"
 #include "actors/jobs/jobs.hpp"
 #include "actors/jobs/replication.hpp"
+#include "actors/jobs/repository_state.hpp"
 #include "actors/jobs/tenant_backups.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/cluster_view.hpp"
@@ -66,7 +68,8 @@ struct job_agenda {
   std::shared_ptr<job_set> running = {};
   std::map<job_context*, job_record> runs = {}; // also those without an operation
   std::map<std::string, int64_t> ended = {};    // by URL and action, in case its state could not be stored
-  std::set<std::string> overdue = {};
+  std::set<std::string> overdue = {}, exposed = {};
+  bool is_postponed = false; // a due action waits for `may_schedule_jobs`
   uint64_t alarm = 0;
   std::optional<std::string> unprotected = {}; // the message of that warning
 };
@@ -84,6 +87,8 @@ outcome<void> run_for(const job_agenda_ptr& me, job_context& context, const job_
   job_run run{context, me->host, job};
   me->runs.emplace(&context, job);
   auto done = without_exceptions([&] { return work(run); });
+  if (auto recorded = record_findings(run); !recorded)
+    run.report({"The repository", "warning", "", "Its state was not stored: " + recorded.error().message});
   run.publish_items();
   me->runs.erase(&context);
   return done;
@@ -135,7 +140,10 @@ outcome<void> run_and_record(job_agenda& me, job_run& run, const job_action& act
     run.series = text(last.getSeries());
     return last.getRetries() + 1;
   });
-  auto done = without_exceptions([&] { return action.work(run); });
+  auto done = without_exceptions([&]() -> outcome<void> {
+    if (run.job.is_backup()) TRY(confirm_membership(run));
+    return action.work(run);
+  });
   bool repeats = !done && is_scheduled && action.name == "run" && !run.context.is_cancelled() &&
                  retries < parse_number<uint32_t>(run.setting("retries"));
   me.ended[run.job.url() + ' ' + std::string{action.name}] = now_ns();
@@ -212,6 +220,8 @@ int64_t review_job(const job_agenda_ptr& me, const job_record& job, const job_st
       due = std::min(due, seconds_of_time(retry_at));
     if (due > now_seconds())
       next = std::min(next, due);
+    else if (!may_schedule_jobs(me->with))
+      me->is_postponed = true;
     else if (active_actions(*me, job).empty())
       begin_scheduled(me, job, action);
   }
@@ -257,7 +267,8 @@ void warn_of_unprotected(job_agenda& me, const snapshot& records) {
   if (backup_status_reader reader{records, internal_header()->who}; reader.has_protection())
     for (const auto& status : reader.own())
       status.read([&](auto s) {
-        if (s.getState() == "overdue" || (s.getState() == "unprotected" && s.getJobs().size() == 0))
+        if (has_word("overdue damaged unavailable incomplete", view(s.getState())) ||
+            (s.getState() == "unprotected" && s.getJobs().size() == 0))
           names.push_back(in_project(view(s.getProject()), view(s.getName())));
       });
   auto message = joined(std::span{names}.first(std::min(names.size(), named_max)), ", ");
@@ -265,7 +276,7 @@ void warn_of_unprotected(job_agenda& me, const snapshot& records) {
   if (std::exchange(me.unprotected, message) == message) return;
   names.empty() ? resolve_warning(me.with, data_unprotected, "", url)
                 : raise_warning(me.with, data_unprotected, "", url,
-                                "No current copy of " + message + "; see troupe backup status");
+                                "No current and complete copy of " + message + "; see troupe backup status");
 }
 
 void review_jobs(const job_agenda_ptr& me) {
@@ -279,6 +290,7 @@ void review_jobs(const job_agenda_ptr& me) {
     next = std::min(next, review_job(me, job, stored_job_state(records, job, own_member(records))));
   }
   clear_up_after_jobs(me, urls);
+  review_former_members(me->with, records, me->exposed);
   if (me->running->active().empty()) warn_of_unprotected(*me, records);
   auto wait = std::chrono::nanoseconds{next * second_ns - now_ns()};
   resume again{[me, alarm = ++me->alarm] { alarm == me->alarm ? review_jobs(me) : void(); }};
@@ -294,6 +306,20 @@ void take_up_jobs(const job_agenda_ptr& me) {
         log().warn("An instance of a backup verification is left: {}", done.error().message);
     });
   review_jobs(me);
+}
+
+void check_inherited_jobs(const job_agenda_ptr& me) {
+  me->running->spawn(internal_header(), [me](job_context& context) {
+    if (auto done = pause_inherited_jobs(context); !done)
+      log().error("No job runs until a restart, because those of the former cluster were not paused: {}",
+                  done.error().message);
+    review_jobs(me);
+  });
+}
+
+void note_standing(const job_agenda_ptr& me) {
+  me->running->notify();
+  if (std::exchange(me->is_postponed, false)) review_jobs(me);
 }
 
 // ---- requests
@@ -413,8 +439,9 @@ caf::behavior backups_actor(caf::event_based_actor* self, services& with, job_ho
   me->running = job_set::make(self, with, role::backups, std::bind_front(resume_action, me), [me] { review_jobs(me); });
   if (auto records = with.db.read(); !all_jobs(records).empty() || has_replica_reports(records))
     send_later(self, first_review_after, resume{[me] { take_up_jobs(me); }});
+  if (may_have_inherited_jobs(with.db.read())) check_inherited_jobs(me);
   handlers own{
-      [me](standing_changed) { me->running->notify(); },
+      [me](standing_changed) { note_standing(me); },
       [me](const records_changed&) { review_jobs(me); },
       [me](const start_job_action& request) { return start_action(me, request); },
       [me](const use_stored_backup& request) { return use_backup(me, request); },

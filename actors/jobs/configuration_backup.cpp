@@ -1,5 +1,6 @@
 #include "actors/config/server_keys.hpp"
 #include "actors/daemon/server.hpp"
+#include "actors/jobs/backup_status.hpp"
 #include "actors/jobs/backups.hpp"
 #include "actors/jobs/job_selection.hpp"
 #include "actors/jobs/recovered_pools.hpp"
@@ -151,6 +152,7 @@ public:
     run_.context.metadata["obstacles"] = dump_json(nlohmann::json(obstacles()));
     run_.context.metadata["created"] = dump_json(nlohmann::json(created));
     run_.context.metadata["missing"] = dump_json(nlohmann::json(data_to_recover(records(), backup_)));
+    run_.context.metadata["missing_host_paths"] = dump_json(nlohmann::json(TRY(missing_host_paths())));
     run_.context.metadata["members"] = dump_json(nlohmann::json(former_members(records(), backup_)));
     run_.context.metadata["creation_times"] = dump_json(nlohmann::json(creation_times(backup_)));
     return run_.result();
@@ -220,6 +222,32 @@ private:
       if (!valid) out["instance " + key] = valid.error().message;
     }
     return out;
+  }
+
+  /// The paths of this host that instances of the configuration have written to without a backup, by their titles.
+  config_map uncovered_host_paths() const {
+    auto then = records();
+    then.add(planned_);
+    auto members = former_members(then, backup_);
+    auto here = own_name(then, "");
+    config_map out;
+    for (const auto& [key, bytes] : backup_.records_of(table::instances)) {
+      if (get(members, "instance " + key, here) != here) continue;
+      auto effective = spec_record::from_bytes(bytes).read([&](auto s) { return expand(then, s); });
+      for (const auto& [name, disk] : uncovered_host_disks(effective))
+        out[title_of_disk(name, disk) + " of the instance " + key] = get(disk, "source");
+    }
+    return out;
+  }
+
+  outcome<std::vector<std::string>> missing_host_paths() const {
+    auto paths = uncovered_host_paths();
+    return run_.context.blocking([&]() -> outcome<std::vector<std::string>> {
+      std::vector<std::string> out;
+      for (const auto& [title, path] : paths)
+        if (path.starts_with('/') && access(path.c_str(), F_OK) != 0) out.push_back(title);
+      return out;
+    });
   }
 
   /// The server creates the project default, and each project's profile default. Whether that one is still untouched,

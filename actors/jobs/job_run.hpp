@@ -5,6 +5,7 @@
 #include "actors/records/job_records.hpp"
 #include "backends/cancel_token.hpp"
 
+#include <atomic>
 #include <mutex>
 
 namespace troupe {
@@ -39,6 +40,12 @@ public:
 private:
   std::mutex lock_;
   std::set<std::string> lines_;
+};
+
+/// What the calls of restic have shown of the repository. Blocking threads set it.
+struct repository_findings {
+  std::atomic<bool> is_damaged = false;
+  std::atomic<bool> is_unavailable = false; // until a later call succeeds
 };
 
 /// One action of a backup or replication job.
@@ -86,6 +93,7 @@ public:
   std::string series = context.id(); // of a repeated run: the operation of its first attempt
   /// They are listed with the next item.
   const std::shared_ptr<job_warnings> warnings = std::make_shared<job_warnings>();
+  const std::shared_ptr<repository_findings> findings = std::make_shared<repository_findings>();
 
 private:
   std::vector<std::string> failures_;

@@ -12,6 +12,11 @@
 namespace troupe {
 namespace {
 
+void note_result(const std::shared_ptr<repository_findings>& findings, const outcome<void>& result) {
+  if (result || is_repository_unavailable(result.error())) findings->is_unavailable = !result;
+  if (!result && result.error().code == fault::corrupt) findings->is_damaged = true;
+}
+
 outcome<void> open_with(const job_run& run, const std::string& password) {
   return run.context.blocking(
       [&] { return open_repository(with_password(repository_of(run), password), run.context.stop); });
@@ -24,6 +29,8 @@ outcome<std::string> working_password(const job_run& run) {
   if (!opened && opened.error().code == fault::invalid && !former.empty() && former != password &&
       open_with(run, former))
     return former;
+  if (!opened && opened.error().code == fault::invalid && !former.empty())
+    run.findings->is_unavailable = true; // the key that has worked is gone
   return opened.map([&] { return password; });
 }
 
@@ -63,7 +70,8 @@ restic_repository repository_of(const job_run& run) {
                         .certificate = run.setting("certificate"),
                         .sftp_command = run.setting("sftp.command"),
                         .stall_timeout = run.duration("timeout"),
-                        .warn = std::bind_front(&job_warnings::add, run.warnings)};
+                        .warn = std::bind_front(&job_warnings::add, run.warnings),
+                        .observe = std::bind_front(note_result, run.findings)};
   mkdir(backup_cache_of(run.with).c_str(), 0700);
   for (auto [key, name] : variables)
     if (auto value = run.setting(key); !value.empty()) out.environment[name] = value;

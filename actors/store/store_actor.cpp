@@ -191,7 +191,8 @@ void note_writes(caf::event_based_actor* self, store_state& state, const std::ve
   for (auto& each : writes) {
     if (is_on_labels(each.where)) noted.emplace(each.where, each.key);
     if (concerns_ovn(each.where)) state.for_ovn.which.emplace(each.where, each.key);
-    if (is_job_table(each.where)) send(self, state.with.find(role::backups), records_changed{});
+    if (is_job_table(each.where) || each.where == table::cluster_facts)
+      send(self, state.with.find(role::backups), records_changed{});
     if (each.where == table::trash) send(self, state.with.find(role::trash), records_changed{});
     state.configured |= each.where == table::config;
     if (each.where == table::config && each.key.starts_with("acme."))

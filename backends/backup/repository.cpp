@@ -124,7 +124,7 @@ outcome<void> open_repository(const restic_repository& repository, const cancel_
   restic_call call{.arguments = {"cat", "config", "--no-lock"}, .patience = open_patience};
   call.take_line = [](std::string_view line) -> outcome<void> { // restic 0.18 would try again for 15 minutes
     if (line.find("bucket does not exist") == std::string_view::npos) return {};
-    return fail(fault::not_found, "The repository does not exist or cannot be reached: its bucket does not exist");
+    return fail(fault::not_found, std::string{repository_missing_message} + ": its bucket does not exist");
   };
   return run_restic(repository, call, stop).map([](auto&&) {});
 }
@@ -193,6 +193,8 @@ outcome<std::pair<std::string, uint64_t>> store_backup(const restic_repository& 
     stored = {};
     call.arguments.emplace_back("--force");
     done = run_restic(repository, call, stop);
+    // The files can be read, so the errors were those of the previous backup.
+    if (done && repository.observe) repository.observe(fail(fault::corrupt, std::string{repository_damaged_message}));
   }
   if (done && !stored.first.empty()) return stored;
   if (done) return fail(fault::backend_failed, "restic did not report a snapshot");

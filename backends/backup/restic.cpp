@@ -26,6 +26,7 @@ struct restic_failure {
   std::string_view phrase;
   fault code;
   std::string_view meaning;
+  std::string_view also = {}; // a second phrase that the line must have
 };
 constexpr restic_failure restic_failures[] = {
     {"troupe-restic: not found: ", fault::not_found, "The backup has no such file"},
@@ -36,12 +37,17 @@ constexpr restic_failure restic_failures[] = {
     {"disk quota exceeded", fault::backend_failed, disk_full_message},
     {"Write: sftp: \"Failure\"", fault::backend_failed, disk_full_message}, // the protocol has no code for it
     {"minimum free drive threshold", fault::backend_failed, disk_full_message},
-    {"Is there a repository at", fault::not_found, "The repository does not exist or cannot be reached"},
-    {"unable to open repo", fault::not_found, "The repository does not exist or cannot be reached"},
-    {"repository contains errors", fault::corrupt, "The repository is damaged"},
-    {"ciphertext verification failed", fault::corrupt, "The repository is damaged"},
-    {"not found in repository", fault::corrupt, "The repository is damaged"},
-    {"is damaged", fault::corrupt, "The repository is damaged"},
+    {"Is there a repository at", fault::not_found, repository_missing_message},
+    {"unable to open repo", fault::not_found, repository_missing_message},
+    {"repository contains errors", fault::corrupt, repository_damaged_message},
+    {"ciphertext verification failed", fault::corrupt, repository_damaged_message},
+    {"not found in repository", fault::corrupt, repository_damaged_message},
+    {"is damaged", fault::corrupt, repository_damaged_message},
+    {"invalid data returned", fault::corrupt, repository_damaged_message},
+    {"Load(<data/", fault::corrupt, repository_damaged_message, "no such file or directory"},
+    {"Load(<data/", fault::corrupt, repository_damaged_message, "does not exist"},
+    {"Load(<data/", fault::corrupt, repository_damaged_message, "ReadFull: unexpected EOF"},
+    {"Load(<data/", fault::corrupt, repository_damaged_message, "too short"},
     {"no matching ID found", fault::not_found, "Backup not found"},
     {"", fault::backend_failed, "restic failed"},
 };
@@ -132,8 +138,9 @@ private:
       auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - std::chrono::steady_clock::now());
       if (left.count() <= 0 || poll(watched, 3, static_cast<int>(left.count())) == 0) {
         if (stop == nullptr || call_.patience || !has_worked(patience))
-          return fail(fault::timed_out, "The repository did not answer within " + std::to_string(patience.count()) +
-                                            " s" + (complaints_.empty() ? "" : ": " + complaints_.back()));
+          return fail(fault::timed_out, std::string{repository_silent_message} + " within " +
+                                            std::to_string(patience.count()) + " s" +
+                                            (complaints_.empty() ? "" : ": " + complaints_.back()));
         deadline = std::chrono::steady_clock::now() + patience;
       }
       if (stop && stop->cancelled()) return fail(fault::cancelled, "The operation was cancelled");
@@ -171,7 +178,7 @@ private:
   void note_complaint(std::string_view line) {
     for (const auto* start : {"\t", "github.com/", "golang.org/", "main.", "runtime."})
       if (line.starts_with(start)) return; // a stack trace
-    auto matches = [&](auto& row) { return line.find(row.phrase) != line.npos; };
+    auto matches = [&](auto& row) { return line.find(row.phrase) != line.npos && line.find(row.also) != line.npos; };
     auto* row = std::ranges::find_if(restic_failures, matches);
     bool follows_cause = row->phrase.starts_with("Is there") || row->phrase.starts_with("repository contains");
     if (row < failure_ && !follows_cause) complaints_.clear();
@@ -216,6 +223,7 @@ outcome<std::string> run_restic(const restic_repository& repository, const resti
   for (std::chrono::milliseconds pause{0};;
        pause = std::min<decltype(pause)>(2 * pause + std::chrono::seconds{1}, lock_pause_max)) {
     auto done = restic_process{call}.run(repository, stop);
+    if (repository.observe) repository.observe(done.map([](auto&&) {}));
     if (done || done.error().code != fault::busy || std::chrono::steady_clock::now() > deadline) return done;
     pollfd cancelled{stop.fd(), POLLIN, 0};
     poll(&cancelled, 1, static_cast<int>(pause.count()));

@@ -52,7 +52,8 @@ outcome<void> run_backup_status(const invocation& call) {
   auto gaps = std::count_if(all.begin(), all.end(),
                             [](const json& one) { return one["state"] != "ok" && one["state"] != "exempt"; });
   if (gaps == 0 || !call.flag("--check")) return {};
-  return fail(fault::wrong_state, "Instances and volumes without a current backup or replica: " + std::to_string(gaps));
+  return fail(fault::wrong_state,
+              "Instances and volumes without a current and complete backup or replica: " + std::to_string(gaps));
 }
 
 } // namespace troupe

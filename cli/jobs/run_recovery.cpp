@@ -91,6 +91,7 @@ private:
       if (adopted_.insert(title).second) std::cout << "Found in a surviving pool: " << printable(title) << '\n';
     obstacles_ = lists.value("obstacles", json::object());
     missing_ = lists["missing"].get<std::vector<std::string>>();
+    missing_host_paths_ = lists.value("missing_host_paths", std::vector<std::string>{});
     creation_times_ = lists.value("creation_times", json::object());
     members_ = lists.value("members", json::object());
     choose_backups(lists.value("titles", json::object()));
@@ -108,6 +109,10 @@ private:
       if (latest_.contains(title) || adopted_.contains(title)) continue;
       std::cout << "Not in the repository: " << printable(title) << '\n';
       if (!title.starts_with("image ")) lost.push_back(title);
+    }
+    for (const auto& title : missing_host_paths_) {
+      std::cout << "Not in the repository, and not on this host: " << printable(title) << '\n';
+      lost.push_back(title);
     }
     if (lost.empty()) return {};
     return fail(fault::not_found, (is_dry_ ? "The" : "Everything else is restored, but the") +
@@ -184,7 +189,7 @@ private:
   std::set<std::string> warned_;
   json obstacles_;                     // by title
   std::map<std::string, json> latest_; // by their titles in the list "missing"; "": the configuration
-  std::vector<std::string> missing_, failures_, doubtful_;
+  std::vector<std::string> missing_, missing_host_paths_, failures_, doubtful_;
   json creation_times_; // by title: of all that the configuration lists
   json members_;        // by title: where it is restored
   std::string configuration_error_;

@@ -277,7 +277,8 @@ private:
       status.read([&](schema::BackupStatus::Reader s) {
         auto name = s.hasPool() ? in_project(view(s.getPool()), view(s.getName())) : troupe::text(s.getName());
         auto project = view(s.getProject()), type = view(s.getType());
-        out_.add(metric::unprotected, has_word("unprotected damaged overdue", view(s.getState())) ? 1 : 0,
+        out_.add(metric::unprotected,
+                 has_word("unprotected unavailable damaged incomplete overdue", view(s.getState())) ? 1 : 0,
                  {{"project", project}, {"name", name}, {"type", type}});
         for (auto [kind, time] :
              {std::pair{"backup", s.getLastJobAt()}, {"replica", s.getLastReplicaAt()}, {"test", s.getLastTestAt()}})

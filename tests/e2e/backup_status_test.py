@@ -1,8 +1,10 @@
 """`troupe backup status`, and the drills that it reports."""
 
+import os
+import pathlib
 import unittest
 
-from jobs_e2e import JobTest, open_warnings
+from jobs_e2e import MIB, PASSWORD, BackupJob, JobTest, open_warnings
 from troupe_e2e import eventually
 
 UNPROTECTED = "Data has no backup or replica"
@@ -21,18 +23,77 @@ class Status(JobTest):
         job.run()
         self.daemon.lxc("rename", name, renamed)
         self.container("web")
-        self.assertEqual(self.column("s"), {renamed: "OK", name: "UNPROTECTED", "default/loose": "UNPROTECTED"})
+        self.assertEqual(self.column("s"), {renamed: "INCOMPLETE", name: "UNPROTECTED", "default/loose": "UNPROTECTED"})
         self.assertIn("(disk share)", self.column("u")[renamed])
-        self.assertIn(": 2", self.refusal("backup", "status", "--check"))
+        self.assertIn(": 3", self.refusal("backup", "status", "--check"))
         self.assertRegex(self.daemon.request("GET", "/1.0/metrics")[1].decode(), r'troupe_unprotected\{.*"default/loose".*\} 1')
         eventually(lambda: "loose" in open_warnings(self.daemon).get(UNPROTECTED, ""), "the warning")
         job.set({"instances": ""})
-        job.run()
+        self.assertIn("add /share to backups.exclude", job.command("run").stderr)
+        self.assertIn(": 1", self.refusal("backup", "status", "--check"))
+        eventually(lambda: open_warnings(self.daemon)[UNPROTECTED].startswith(f"No current and complete copy of default/{renamed};"), "the warning")
+        self.daemon.lxc("config", "set", renamed, "backups.exclude=/share")
+        self.assertEqual(job.command("run").stderr, "")
         self.daemon.troupe("backup", "status", "--check")
         eventually(lambda: UNPROTECTED not in open_warnings(self.daemon), "the end of the warning")
         job.shell("rm snapshots/*", job.repository)
         job.act("verify")
         self.assertEqual(set(self.column("b").values()), {"never"})
+
+    def test_a_volume_without_a_backup_leaves_its_instance_incomplete(self):
+        self.volume("scratch")
+        name, job = self.container("db"), self.job("partial", {"volumes": "!scratch", "instances": "db-*"})
+        self.daemon.lxc("storage", "volume", "attach", "default", "scratch", name, "/var/scratch")
+        self.daemon.lxc("config", "device", "add", name, "docs", "disk", f"source={self.disk('docs', '1m')}", "path=/docs", "readonly=true")
+        job.run()
+        self.assertEqual(self.column("s"), {name: "INCOMPLETE", "default/scratch": "UNPROTECTED"})
+        self.daemon.lxc("config", "set", name, "backups.exclude=/var/scr*")
+        self.assertEqual(self.column("s"), {name: "OK", "default/scratch": "EXEMPT"})
+
+    def test_damage_stays_until_all_data_has_been_read(self):
+        text, job = os.urandom(MIB).hex(), self.job("damage", {"verify.data": "0"})
+        (self.volume("data") / "file").write_text(text)
+        job.run()
+        pack = max(pathlib.Path(job.repository).glob("data/*/*"), key=lambda one: one.stat().st_size)
+        whole = pack.read_bytes()
+        pack.write_bytes(whole[:300000] + bytes(8) + whole[300008:])
+        self.assertIn("damaged", self.refusal("backup", "restore", job.name, "default/data", "copy"))
+        self.assertEqual(self.column("s"), {"default/data": "DAMAGED"})
+        job.delete()
+        job = self.job("damage", {"verify.data": "0"})
+        job.run()
+        self.assertIn("damaged", job.act("verify")["err"])
+        self.assertIn(": 1", self.refusal("backup", "status", "--check"))
+        eventually(lambda: UNPROTECTED in open_warnings(self.daemon), "the warning")
+        pack.write_bytes(whole)
+        self.assertIn("100 % of its data", job.command("verify").stdout)
+        self.daemon.troupe("backup", "status", "--check")
+        self.assertTrue(job.pull("default/data", "/file") == text)
+
+    def test_a_missing_repository_protects_nothing(self):
+        self.volume("data")
+        job = self.job("missing")
+        job.run()
+        for action in ("run", "verify"):
+            os.rename(job.repository, job.repository + "-away")
+            self.assertIn("does not exist", job.act(action)["err"])
+            self.assertEqual(self.column("s"), {"default/data": "UNAVAILABLE"})
+            self.assertIn(": 1", self.refusal("backup", "status", "--check"))
+            os.rename(job.repository + "-away", job.repository)
+            job.run(action)
+            self.daemon.troupe("backup", "status", "--check")
+
+    def test_a_recovery_names_the_host_paths_that_it_lacks(self):
+        lost, new, data = self.spare(), self.spare(), self.daemon.home / "lost-data"
+        data.mkdir()
+        for command in ("storage create one dir", "init --empty db -s one", f"config device add db data disk source={data} path=/data required=false"):
+            lost.lxc(*command.split())
+        job = BackupJob(lost, "all", {"configuration": "true"})
+        job.run()
+        data.rmdir()
+        done = new.troupe("backup", "recover", f"repository={job.repository}", f"password={PASSWORD}", check=False)
+        self.assertEqual((done.returncode, new.lxc_out("list", "-c", "n", "-f", "csv")), (1, "db"))
+        self.assertIn(f"no backup of: {data} (disk data) of the instance default/db", done.stderr)
 
     def test_a_drill_cannot_reach_production(self):
         file = self.volume("data") / "file"

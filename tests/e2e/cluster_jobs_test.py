@@ -3,7 +3,7 @@
 import unittest
 
 from cluster_e2e import Cluster, ClusterTest
-from jobs_e2e import PASSWORD, BackupJob
+from jobs_e2e import PASSWORD, BackupJob, open_warnings
 from troupe_e2e import eventually
 
 HASH = "sha256sum /bin/busybox /root/* /data/*"
@@ -67,6 +67,35 @@ class Jobs(ClusterTest):
         eventually(lambda: first.members()["m3"]["status"] == "Offline", "that m3 is offline")
         self.assertIn("has the data of", first.troupe("replication-job", "failover", "standby", self.names[2]).stdout)
         self.assertEqual(first.exec(f"{self.names[2]}-replica", "cat", "/root/file").stdout, "m3")
+
+
+class Removal(ClusterTest):
+    bare = True
+
+    def test_a_removed_member_leaves_the_repository_alone(self):
+        first, leaving, lost = self.cluster
+        job, exposed = BackupJob(first, "all", {"configuration": "true", "keep.last": "1"}), "Removed cluster member may know a backup password"
+        job.run()
+        self.cluster.cut(lost)
+        eventually(lambda: first.members()["m3"]["status"] == "Offline", "that m3 is offline")
+        job.set({"keep.last": "30"})
+        job.run()
+        stored = [one["id"] for one in job.backups()]
+        status, envelope = lost.request("POST", f"{job.url}/state", {"action": "run"})
+        self.assertEqual(lost.get(envelope["operation"] + "/wait")["status"], "Failure", status)
+        first.troupe("cluster", "remove", "m3", "--force", "--yes")
+        eventually(lambda: exposed in open_warnings(first), "the advice")
+        lost.kill()
+        self.cluster.heal()
+        lost.start()
+        job.command("change-password", stdin="fresh")
+        first.troupe("cluster", "remove", "m2")
+        for former in (leaving, lost):
+            eventually(lambda: not former.get("/1.0/cluster")["enabled"], "its departure")
+            self.assertEqual(former.get("/1.0/backup-jobs"), [])
+        again = BackupJob(leaving, "all", {**first.get(job.url)["config"], "password": "fresh", "keep.last": "1"})
+        self.assertIn("omits 2 backups of another server", again.command("prune").stderr)
+        self.assertEqual(([one["id"] for one in job.backups()], exposed in open_warnings(first)), (stored, False))
 
 
 class Recovery(ClusterTest):

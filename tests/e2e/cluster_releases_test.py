@@ -6,6 +6,7 @@ import pathlib
 import unittest
 
 from cluster_e2e import ClusterTest
+from jobs_e2e import BackupJob, open_warnings
 from troupe_e2e import BIN, eventually
 
 OLDER = os.environ.get("TROUPE_OLDER")
@@ -147,6 +148,27 @@ class CallsOverRest(ClusterTest):
         leader = self.cluster.leader()
         follower = next(one for one in self.cluster if one is not leader)
         eventually(lambda: follower.get("/1.0/cluster/health") == leader.get("/1.0/cluster/health"), "the same health")
+
+
+@unittest.skipUnless(OLDER, "TROUPE_OLDER is not set")
+class RemovedByTheOlderRelease(ClusterTest):
+    count, bare, formed = 2, True, False
+
+    def test_the_upgrade_pauses_the_jobs_that_a_member_has_kept(self):
+        first, former = (start_as(one, older=True) for one in self.cluster)
+        self.cluster.form()
+        inherited = BackupJob(first, "inherited")
+        first.troupe("cluster", "remove", "m2")
+        eventually(lambda: not former.get("/1.0/cluster")["enabled"], "its departure")
+        if not former.get("/1.0/backup-jobs"):
+            self.skipTest("that release deletes the jobs of a leaving member")
+        own = BackupJob(former, "own")
+        for one in self.cluster:
+            start_as(one, older=False)
+        eventually(lambda: "inherited" in open_warnings(former).get("Job of the former cluster was paused", ""), "the pause")
+        self.assertIn("is paused", former.troupe("backup-job", "run", inherited.name, check=False).stderr)
+        self.assertNotIn("paused", former.get(own.url)["config"])
+        eventually(lambda: "Removed cluster member may know a backup password" in open_warnings(first), "the advice")
 
 
 if __name__ == "__main__":

@@ -60,6 +60,8 @@ const tones: Record<string, string[]> = {
     "HEALTH_ERR",
     "unprotected",
     "damaged",
+    "unavailable",
+    "incomplete",
     "UNREACHABLE",
   ],
 };
