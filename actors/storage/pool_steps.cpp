@@ -101,7 +101,7 @@ outcome<void> evict_member(const volume_work& at, const saga_step& step) {
 
 // A volume of the trash has never left this server's hands, so its layout is not in question.
 outcome<void> check_volume_in(const volume_work& at, const saga_step& step) {
-  if (step.args.contains("trash_room")) return check_trash_room(at.driver);
+  if (step.args.contains(trash_room_argument)) return check_trash_room(at.driver);
   if (!has_record(at.db.read(), at.pool, volume_in(step))) return check_found(at.driver, volume_in(step));
   if (!at.driver.maker_of(volume_in(step)).empty()) return {};
   return fail(fault::wrong_state,

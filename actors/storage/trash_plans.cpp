@@ -12,6 +12,7 @@
 #include "actors/records/resource_tables.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "actors/storage/pool_site.hpp"
+#include "actors/storage/trash_room.hpp"
 #include "actors/storage/volume_plans.hpp"
 #include "messages/far_time.hpp"
 #include "messages/try.hpp"
@@ -68,6 +69,10 @@ uint64_t quota_of(const snapshot& records, const record_key& of) {
       [&](auto s) { return countable_use(s.getType(), expand(records, s)).disk; });
 }
 
+saga_step room_check(const trashed_resource& it, const char* value) {
+  return {"volume.check", {{"pool", it.pool}, {"volume", it.volume}, {trash_room_argument, value}}};
+}
+
 void add_entry(saga& plan, const snapshot& records, const trashed_resource& it,
                const std::function<void(entry_builder)>& complete) {
   auto entry = trash_record::make([&](entry_builder e) {
@@ -94,9 +99,6 @@ void add_entry(saga& plan, const snapshot& records, const trashed_resource& it,
     }
     complete(e);
   });
-  if (plan.head->to_trash) // without it, a deletion has to work on a full pool
-    plan.before.insert(plan.before.begin(),
-                       {"volume.check", {{"pool", it.pool}, {"volume", it.volume}, {"trash_room", "true"}}});
   plan.commit.writes.push_back(put(table::trash, it.id, entry));
   plan.commit.events.push_back(entry.read([&](auto e) { return trash_event(records, *plan.head, e, "created"); }));
 }
@@ -128,6 +130,8 @@ void keep_deleted(saga& plan, const snapshot& records, const trashed_resource& i
     return step.kind == "volume.destroy" || step.kind == "backup.forget";
   });
   volumes.front() = it.volume_in_trash();
+  if (plan.head->to_trash) // without it, a deletion has to work on a full pool
+    plan.before.insert(plan.before.begin(), room_check(it, "true"));
   plan.before.push_back({"volume.check", {{"pool", it.pool}, {"volume", it.volume}, {"to_trash", "true"}}});
   plan.before.push_back({"volume.rename", {{"pool", it.pool}, {"from", it.volume}, {"to", volumes.front()}}});
   add_entry(plan, records, it, [&](entry_builder e) {
@@ -150,8 +154,14 @@ std::string as_copy(const snapshot& records, const record_key& of) {
   return std::string{changed(with_config(spec_record::from_bytes(bytes), config), [](auto s) { s.setId(0); }).bytes()};
 }
 
+// The new data itself may fill the pool so far that the entry would be deleted at once. A job that has not asked for
+// the trash, such as a replication, has promised nothing, and goes on.
 void keep_overwritten(saga& plan, const snapshot& records, const trashed_resource& it, saga_step& step) {
   step.args["keep"] = it.volume_in_trash();
+  if (plan.head->to_trash || plan.head->parent.empty()) {
+    plan.before.insert(plan.before.begin(), room_check(it, "true"));
+    plan.before.push_back(room_check(it, room_after_writing));
+  }
   add_entry(plan, records, it, [&](entry_builder e) {
     e.setReason(schema::TrashEntry::Reason::OVERWRITTEN);
     auto own = e.initRecords(1)[0];

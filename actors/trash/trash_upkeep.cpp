@@ -57,6 +57,35 @@ driver_ptr usable_pool(const services& with, const std::string& name) {
   return with.pools->is_available(name) ? with.pools->find_opened(name) : nullptr;
 }
 
+bool writes_before_overwrite(const operation_record& operation, const std::string& pool) {
+  auto checks_room = [&](const saga_step& step) {
+    return get(step.args, trash_room_argument) == room_after_writing && get(step.args, "pool") == pool;
+  };
+  return std::ranges::any_of(steps_of(operation, false), checks_room) &&
+         operation.read([](auto op) { return op.getSteps()[0].getState() != schema::Step::State::FAILED; });
+}
+
+/// Whether the pool may be full only of the new data of an overwrite, which is refused and removed if it stays full.
+bool has_tentative_data(const snapshot& records, const std::string& pool) {
+  auto freed_before = now_ns() - std::chrono::nanoseconds{freeing_time}.count();
+  bool found = false;
+  records.scan(table::operations, "", [&](std::string_view, std::string_view bytes) {
+    if (bytes.find(trash_room_argument) == std::string_view::npos) return true;
+    auto operation = operation_record::from_bytes(bytes);
+    auto state = state_of(operation);
+    bool is_freeing = state != schema::Operation::State::SUCCEEDED &&
+                      operation.read([](auto op) { return op.getUpdatedAt(); }) > freed_before;
+    found = (!is_over(state) || is_freeing) && writes_before_overwrite(operation, pool);
+    return !found;
+  });
+  return found;
+}
+
+// Less than a tenth of the reserve is left, so the writes of guests are about to fail.
+bool is_nearly_exhausted(const pool_space& space) {
+  return missing_reserve(space) > missing_reserve({.used = space.total, .total = space.total}) / 10 * 9;
+}
+
 class trash_keeper {
 public:
   trash_keeper(job_context& job, trash_requests& requests) : job_{job}, requests_{requests} {}
@@ -101,6 +130,7 @@ private:
     auto space = job_.blocking([driver] { return driver->space(); });
     if (!space) return report(entries.front(), tl::unexpected{space.error()});
     auto missing = missing_reserve(*space);
+    if (missing > 0 && !is_nearly_exhausted(*space) && has_tentative_data(job_.records(), pool)) return;
     auto& freed = freed_[pool];
     if (missing == 0 || trash_clock::now() > freed.until) freed = {};
     freed.bytes -= std::min(freed.bytes, freed.used - std::min(freed.used, space->used));

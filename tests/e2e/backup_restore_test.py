@@ -191,6 +191,23 @@ class Pools(JobTest):
         self.assertIn("no space for a test copy", job.act("drill")["err"])
         self.assertTrue(job.pull(name, "/root/file") == self.read(name) == text)
 
+    def test_a_restore_in_place_is_refused_if_the_present_data_would_not_stay(self):
+        disk = self.disk("half", "24m")
+        self.daemon.lxc("storage", "create", "half", "dir", f"source={disk}")
+        self.addCleanup(self.daemon.lxc, "storage", "delete", "half")
+        self.daemon.lxc("storage", "volume", "create", "half", "data")
+        self.addCleanup(self.daemon.lxc, "storage", "volume", "delete", "half", "data")
+        job, file = self.job("half"), disk / "custom/default_data/orders"
+        (file.parent / "table").write_bytes(os.urandom(11 * MIB))
+        file.write_text("monday")
+        job.run()
+        file.write_text("tuesday")
+        self.assertIn("too full", self.refusal("backup", "restore", job.name, "half/data", "--in-place"))
+        self.assertEqual(file.read_text(), "tuesday")
+        eventually(lambda: os.statvfs(disk).f_bavail * os.statvfs(disk).f_bsize > 12 * MIB, "the space of the refused copy")
+        job.restore("half/data", "--in-place", "--no-trash")
+        self.assertEqual(file.read_text(), "monday")
+
     def test_a_recovery_has_the_latest_settings(self):
         lost, new = self.spare(), self.spare()
         for command in ("storage create one dir", "storage create two dir", "storage volume create one exports", "config set storage.backups_volume=one/exports",
