@@ -5,11 +5,18 @@
 #include "actors/instances/instance_copy.hpp"
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/projects/instance_admission.hpp"
+#include "actors/records/expander.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
+#include "actors/records/versioned_ids.hpp"
+#include "actors/records/volume_records.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "persist/log_record.hpp"
+
+#include <filesystem>
+#include <nlohmann/json.hpp>
 
 namespace troupe {
 namespace {
@@ -43,13 +50,59 @@ instance_draft draft_from_trash(const snapshot& records, const std::string& proj
   return out;
 }
 
-outcome<admitted_instance> admit_from_trash(const snapshot& records, const header& head, entry_reader entry,
-                                            post_reader post) {
-  auto name = text(post.getName());
+/// Names what a disk leads to, so that the name of a directory begins with that of its parent. Empty: the device is no
+/// disk, or its data belongs to the instance alone.
+std::string shared_source_of(const snapshot& records, const std::string& project, const config_map& device) {
+  if (is_custom_disk(device)) return "volume " + volume_of_disk(records, project, device).key() + '/';
+  std::string source{get(device, "source")};
+  if (get(device, "type") != "disk" || !(source.starts_with('/') || source.starts_with("ceph"))) return "";
+  return (std::filesystem::path{source} / "").lexically_normal();
+}
+
+std::set<std::string> sources_in_use(const snapshot& records) {
+  std::set<std::string> out;
+  expander expanded{records};
+  records.scan(table::instances, "", [&](std::string_view, std::string_view bytes) {
+    spec_record::from_bytes(bytes).read([&](schema::InstanceSpec::Reader spec) {
+      for (auto effective = expanded(spec); const auto& [name, device] : effective.devices)
+        out.insert(shared_source_of(records, text(spec.getProject()), device));
+    });
+    return true;
+  });
+  out.erase("");
+  return out;
+}
+
+/// Makes the disks read-only by which the draft would write to the data of its original, or of an instance that has
+/// taken its place, and returns their names. A deleted instance that comes back under its name is no copy.
+std::vector<std::string> protect_live_disks(const snapshot& records, entry_reader entry, post_reader post,
+                                            instance_draft& draft) {
+  bool is_overwritten = entry.getReason() == schema::TrashEntry::Reason::OVERWRITTEN;
+  if (!is_overwritten && draft.name == view(entry.getName()) && draft.project == project_of_entry(records, entry))
+    return {};
+  bool has_original = is_overwritten && record_with_id(records, view(entry.getResourceId()));
+  auto used = sources_in_use(records);
+  auto given = to_map(post.getDevices());
+  auto effective = expand(records, draft.project, draft.profiles, {}, draft.devices);
+  std::vector<std::string> out;
+  for (const auto& [name, device] : effective.devices) {
+    auto source = shared_source_of(records, draft.project, device);
+    if (source.empty() || given.contains(name) || is_true(get(device, "readonly"))) continue;
+    auto overlaps = [&](const std::string& other) { return source.starts_with(other) || other.starts_with(source); };
+    if (!has_original && std::ranges::none_of(used, overlaps)) continue;
+    draft.devices[name] = device;
+    draft.devices[name]["readonly"] = "true";
+    out.push_back(name);
+  }
+  return out;
+}
+
+outcome<admitted_instance> admit_from_trash(const snapshot& records, const header& head, const instance_draft& draft) {
+  const auto& name = draft.name;
   TRY(check_instance_name(name));
   if (records.get(table::instances, in_project(head.project, name)))
     return fail(fault::already_exists, "Instance \"" + name + "\" already exists; restore it under another name");
-  return admit(records, head.who, draft_from_trash(records, head.project, entry, post));
+  return admit(records, head.who, draft);
 }
 
 outcome<spec_record> undeleted_record(const services& with, const admitted_instance& it, const write& was,
@@ -129,12 +182,15 @@ outcome<std::shared_ptr<saga>> plan_undelete(const services& with, const snapsho
                                              const restore_from_trash& request, uint64_t number) {
   const auto& head = *request.head;
   return plan_with_entry(records, request, [&](entry_reader entry, post_reader post) -> outcome<std::shared_ptr<saga>> {
-    auto it = admit_from_trash(records, head, entry, post);
+    auto draft = draft_from_trash(records, head.project, entry, post);
+    auto read_only = protect_live_disks(records, entry, post, draft);
+    auto it = admit_from_trash(records, head, draft);
     if (!it) return tl::unexpected{it.error()};
     auto name = text(post.getName()), pool = text(entry.getPool());
     auto plan =
         std::make_shared<saga>(saga{"instance.undelete", "", request.head, resources_of(it->type, head.project, name),
                                     "instance/" + in_project(head.project, name)});
+    if (!read_only.empty()) plan->metadata = dump_json(nlohmann::json{{"read_only_disks", read_only}});
     plan->commit.writes = restored_records(entry, head.project, name);
     auto& own = plan->commit.writes.front();
     own = put(own.where, own.key, TRY(undeleted_record(with, *it, own, post.getName() != entry.getName(), number)));

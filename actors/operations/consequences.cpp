@@ -30,6 +30,7 @@ public:
   consequences find() && {
     for (const auto& one : plan_.commit.writes)
       if (one.where == table::trash) add_trash_write(one);
+    if (plan_.kind == "pool.delete") add_trash_of_other_members();
     for (const auto* steps : {&plan_.before, &plan_.after})
       for (const auto& step : *steps) add_step(step);
     for (const auto& one : record_changes(records_, plan_.commit)) add_record(one);
@@ -49,6 +50,17 @@ private:
                         text(e.getId()),
                         true});
     });
+  }
+
+  // Each member deletes its own entries when it learns that the pool is gone.
+  void add_trash_of_other_members() {
+    auto pool = plan_.entity.substr(plan_.entity.rfind('/') + 1);
+    for (const auto& entry : all_trash(records_))
+      entry.read([&](schema::TrashEntry::Reader e) {
+        auto id = text(e.getId());
+        if (view(e.getPool()) == pool && std::ranges::count(out_, id, &consequence::id) == 0)
+          add_trash_write(erase(table::trash, id));
+      });
   }
 
   void add_record(const record_change& one) {

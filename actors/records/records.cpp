@@ -6,6 +6,7 @@
 #include "actors/records/network_records.hpp"
 #include "actors/records/ovn_records.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/trash_records.hpp"
 #include "runtime/base/sha256.hpp"
 #include "runtime/base/text.hpp"
 
@@ -174,6 +175,12 @@ std::vector<std::string> users_of_pool(const snapshot& from, std::string_view na
   for (auto& key : keys_of(from, buckets_table()))
     if (auto parts = split(key, '/'); parts[1] == name)
       out.push_back(url_of_in("storage-pools/" + std::string{name} + "/buckets", parts[0], parts[2]));
+  for (const auto& entry : all_trash(from))
+    entry.read([&](schema::TrashEntry::Reader e) {
+      if (view(e.getPool()) != name) return;
+      auto project = project_of_entry(from, e);
+      out.push_back(url_of_in("trash", project.empty() ? "default" : project, view(e.getId())));
+    });
   return out;
 }
 

@@ -132,7 +132,7 @@ pool_plan plan_pool(const services& with, const delete_pool& request) {
   if (!records.get(table::pools, request.pool)) return fail(fault::not_found, "Storage pool not found");
   auto check_unused = [pool = request.pool](const snapshot& now) -> outcome<batch> {
     auto users = users_of_pool(now, pool);
-    std::erase_if(users, [](auto& url) { return url.starts_with("/1.0/images/"); });
+    std::erase_if(users, [](auto& url) { return url.starts_with("/1.0/images/") || url.starts_with("/1.0/trash/"); });
     if (users.empty()) return batch{};
     return fail(fault::in_use, "The storage pool is currently in use by " + users.front(), users.front());
   };

@@ -24,6 +24,17 @@ constexpr const char* about_failover =
     "The member must be switched off. If it is only cut off, its instances will run twice. On a dir pool, that\n"
     "damages their data.\n";
 
+outcome<void> print_trash_of_member(const resource& member) {
+  auto all = member.on.at.get("/1.0/trash?recursion=1&all-projects=true");
+  if (!all && all.error().code == fault::not_found) return {}; // LXD has no trash
+  for (auto entries = TRY(all); const auto& entry : entries)
+    if (text_of(entry, "location") == member.name)
+      std::cout << printable("The trash entry " + text_of(entry, "project") + '/' + text_of(entry, "name") +
+                             " is lost, unless its pool " + text_of(entry, "pool") + " is shared")
+                << '\n';
+  return {};
+}
+
 std::string action_of_step(const nlohmann::json& step) {
   auto kind = text_of(step, "kind"), to = text_of(step["args"], "to");
   if (kind == "instance.halt" || kind == "instance.boot") return kind == "instance.halt" ? "stop" : "start";
@@ -74,6 +85,7 @@ outcome<void> rename_member(const resource& member, const invocation& call) {
 outcome<void> remove_member(const resource& member, const invocation& call) {
   if (!call.flag("--force")) return delete_resource(member, call);
   if (auto known = read_resource(member); !known) return tl::unexpected{known.error()};
+  TRY(print_trash_of_member(member));
   if (auto agreed = confirm(call, about_force + ("Remove " + member.name + " by force?")); !agreed) return agreed;
   return member.on.at.change("DELETE", member.url("force=1"), nullptr).map([](auto&&) {});
 }

@@ -2,6 +2,7 @@
 
 #include "cli/base/confirm.hpp"
 #include "cli/base/fields.hpp"
+#include "cli/base/interrupt.hpp"
 #include "cli/instances/wishes.hpp"
 #include "cli/list/list.hpp"
 #include "cli/list/local_time.hpp"
@@ -9,6 +10,7 @@
 #include "cli/remote/chosen_server.hpp"
 #include "cli/resources/arguments.hpp"
 #include "cli/tasks/dry_run.hpp"
+#include "cli/tasks/task.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/size.hpp"
 
@@ -80,8 +82,16 @@ outcome<void> run_trash_restore(const invocation& call) {
             {"project", call.text("--target-project")},
             {"devices", TRY(typed_devices(call))}};
   if (!call.all("--profile").empty() || call.flag("--no-profiles")) body["profiles"] = call.all("--profile");
-  return run_destructive(call, there.on, "Restoring " + text_of(entry, "name"), "POST",
-                         "/1.0/trash/" + text_of(entry, "id") + "/restore", body);
+  auto url = there.on.url("/1.0/trash/" + text_of(entry, "id") + "/restore");
+  if (call.flag("--dry-run")) return print_dry_run(there.on, "POST", url, body);
+  interrupt stop;
+  auto done =
+      TRY(do_task(there.on, stop, "Restoring " + text_of(entry, "name"), "POST", url, body, call.text("--plan")));
+  if (auto disks = listed(done["metadata"], "read_only_disks", ", "); !disks.empty())
+    std::cout
+        << "These disks of the copy are read-only, because they lead to another instance's volumes or host paths: "
+        << printable(disks) << '\n';
+  return {};
 }
 
 // Deletes by ID, so what arrives during the question stays.

@@ -56,7 +56,7 @@ class ClusterTrash(ClusterTest):
         near.troupe("delete", shared, local, "--trash")
         lost.stop(signal.SIGKILL)
         eventually(lambda: near.members()["m3"]["status"] == "Offline", "its end")
-        near.must("DELETE", "/1.0/cluster/members/m3?force=1")
+        self.assertIn(f"default/{local} is lost", near.troupe("cluster", "remove", "m3", "--force", "--yes").stdout)
         eventually(lambda: near.troupe("trash", "restore", shared, check=False).returncode == 0, "the restore")
         self.assert_intact(shared)
         eventually(lambda: not near.get("/1.0/trash"), "the end of the local entry")

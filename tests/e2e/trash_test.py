@@ -112,12 +112,7 @@ class Trash(Api, HttpsTest):
         self.await_deletion(["b", "c"], "quota")
 
     def test_it_gives_way_to_a_full_pool(self):
-        disk = self.folder / "disk"
-        disk.mkdir()
-        run("mount", "-t", "tmpfs", "-o", "size=40m", "tmpfs", disk)
-        self.addCleanup(run, "umount", "-l", disk)
-        self.must("POST", "/1.0/storage-pools", {"name": "small", "driver": "dir", "config": {"source": str(disk)}})
-        self.addCleanup(self.must, "DELETE", "/1.0/storage-pools/small")
+        disk = self.small_pool("small")
         for name in ("old", "new", "live"):
             self.daemon.troupe("storage", "volume", "create", "small", name)
             (disk / f"custom/default_{name}/data").write_bytes(b"x" * 10 * MIB)
@@ -133,6 +128,64 @@ class Trash(Api, HttpsTest):
         self.assertIn("too full", self.error_of("storage", "volume", "delete", "small", "live", "--trash"))
         self.must("POST", "/1.0/apply", {"document": {"name": "full", "storage_volumes": [{"name": "live", "pool": "small"}]}})
         self.assertRegex(self.daemon.troupe("apply", "diff", "--prune", "-f", "-", stdin="name: full").stdout, "with its data\nNote: .* nearly full")
+
+    def small_pool(self, name):
+        disk = self.folder / name
+        disk.mkdir()
+        run("mount", "-t", "tmpfs", "-o", "size=40m", "tmpfs", disk)
+        self.addCleanup(run, "umount", "-l", disk)
+        self.must("POST", "/1.0/storage-pools", {"name": name, "driver": "dir", "config": {"source": str(disk)}})
+        self.addCleanup(self.daemon.outcome, "DELETE", f"/1.0/storage-pools/{name}")
+        return disk
+
+    def test_an_overwrite_that_would_evict_its_own_entry_is_refused(self):
+        file, volume = self.small_pool("tight") / "custom/default_live/data", "/1.0/storage-pools/tight/volumes/custom/live"
+        for name in ("old", "live"):
+            self.daemon.troupe("storage", "volume", "create", "tight", name)
+        self.addCleanup(self.must, "DELETE", volume)
+        self.daemon.troupe("storage", "volume", "delete", "tight", "old", "--trash")
+        file.write_bytes(b"x" * 18 * MIB)
+        self.must("POST", f"{volume}/snapshots", {"name": "one"})
+        file.write_bytes(b"y" * MIB)
+        self.assertIn("too full", self.error_of("storage", "volume", "restore", "tight", "live", "one", "--trash"))
+        eventually(lambda: shutil.disk_usage(file).used < 20 * MIB, "the space of the refused copy")
+        self.daemon.troupe("project", "set", "default", "trash.mode=all")
+        self.assertIn("too full", self.refusal("PUT", volume, {"restore": "one"}))
+        self.assertEqual((file.read_bytes() == b"y" * MIB, self.names()), (True, ["old"]))
+
+    def test_the_deletion_of_a_pool_names_its_entries(self):
+        self.small_pool("doomed")
+        self.daemon.troupe("storage", "volume", "create", "doomed", "orders")
+        self.daemon.troupe("storage", "volume", "delete", "doomed", "orders", "--trash")
+        self.assertEqual(self.daemon.get("/1.0/storage-pools/doomed")["used_by"], self.daemon.get("/1.0/trash"))
+        self.assertIn("trash", self.daemon.lxc_out("storage", "info", "doomed"))
+        self.assertIn("volume default/orders", self.daemon.troupe("storage", "delete", "doomed", "--dry-run").stdout)
+        self.assertEqual(self.names(), ["orders"])
+        self.assertIn("volume default/orders", self.daemon.troupe("storage", "delete", "doomed").stdout)
+        self.assertEqual(self.names(), [])
+
+    def test_a_copy_does_not_write_to_live_data(self):
+        share, volume = self.folder / "share", self.volume()
+        share.mkdir()
+        share.chmod(0o777)
+        name, copy, back, second = self.create(), self.fresh("old"), self.fresh("back"), self.fresh("second")
+        self.attach(name, volume)
+        self.must("PATCH", f"{INSTANCES}/{name}", {"devices": {"share": {"type": "disk", "source": str(share), "path": "/share"}}})
+        written = lambda one: self.daemon.exec(one, "sh", "-c", "for d in data share; do touch /$d/file && echo $d; done; true").stdout.split()
+        self.snapshot(name, "one")
+        self.write(name, "now")
+        self.daemon.troupe("restore", name, "one", "--trash")
+        self.assertIn("read-only, because they lead to another instance's volumes or host paths: data, share", self.daemon.troupe("trash", "restore", name, copy).stdout)
+        self.daemon.turn("start", copy)
+        self.assertEqual((written(copy), self.read(copy), list(share.iterdir())), ([], "now", []))
+        self.daemon.delete(copy)
+        self.daemon.troupe("delete", name, "--trash")
+        self.daemon.troupe("trash", "restore", name, back)
+        self.daemon.turn("start", back)
+        self.assertEqual(written(back), ["data", "share"])
+        self.daemon.troupe("delete", "-f", back, "--trash")
+        self.attach(self.create(), volume)
+        self.assertRegex(self.daemon.troupe("trash", "restore", back, second).stdout, "paths: data$")
 
     def test_a_restore_repairs_a_lost_volume_and_keeps_its_label(self):
         name, pool = self.volume(), self.daemon.dir / "storage-pools/default"

@@ -149,7 +149,7 @@ export function memberRemoval(name: string, force: boolean): Change {
     method: "DELETE",
     below: force ? "?force=1" : "",
     unplanned: force
-      ? "The member and all its instances and volumes are removed from the cluster database."
+      ? "The member and all its instances and volumes are removed from the cluster database. The trash on its local pools is lost."
       : "The member leaves the cluster. This is refused while it has instances or volumes.",
     words: ["lxc", "cluster", "remove", name, force && "--force"],
     call: ["remove", { force }],
