@@ -126,7 +126,7 @@ outcome<spec_record> undeleted_record(const services& with, const admitted_insta
 std::vector<saga_step> checks_of_volume(entry_reader entry, const std::string& size) {
   config_map args{{"pool", text(entry.getPool())}, {"volume", text(entry.getVolumes()[0])}};
   std::vector<saga_step> out{{"volume.check", args}};
-  args["size"] = size;
+  args.insert({{"size", size}, {"from_trash", "true"}});
   if (!size.empty()) out.push_back({"volume.limit", args});
   return out;
 }

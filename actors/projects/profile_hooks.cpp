@@ -20,6 +20,7 @@
 #include "actors/resources/device_references.hpp"
 #include "actors/resources/hooks.hpp"
 #include "messages/try.hpp"
+#include "runtime/base/size.hpp"
 
 #include <algorithm>
 #include <net/if.h>
@@ -81,12 +82,22 @@ bool is_down(const snapshot& records, schema::InstanceSpec::Reader spec) {
   });
 }
 
+// The project's limit would count the lower size at once, although the container may hold more, and go on writing.
+outcome<void> check_size_stays_counted(const resolved_instance& it, schema::InstanceSpec::Reader spec) {
+  const auto* former = root_disk(it.before->devices);
+  if (it.by_provider || former == nullptr || !limits_disks(it.project, view(spec.getPool()))) return {};
+  if (parse_size(it.root("size")).value_or(UINT64_MAX) >= parse_size(get(*former, "size")).value_or(0)) return {};
+  return fail(fault::forbidden, "The project's disk limit counts the size of instance \"" + text(spec.getName()) +
+                                    "\"; lower it on the instance, with `troupe config device override`");
+}
+
 // A root disk that instances live on must not vanish or move under them, and what their project forbids does not come
 // by way of a profile either.
 outcome<project_use> judge_user(const resolved_instance& it, schema::InstanceSpec::Reader spec) {
   auto root = root_disk(it.effective.devices);
   if (!root || get(*root, "pool") != view(spec.getPool()))
     return fail(fault::in_use, "Instance \"" + text(spec.getName()) + "\" would lose its root disk");
+  TRY(check_size_stays_counted(it, spec));
   TRY(check_new_writers(it.records, it.project.name, it.before->devices, it.effective.devices));
   auto use =
       check_volumes_at(it.records, it.project.name, it.effective.devices, view(spec.getLocation())).and_then([&] {

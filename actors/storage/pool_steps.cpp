@@ -1,4 +1,5 @@
 #include "actors/records/member_parts.hpp"
+#include "actors/storage/counted_size.hpp"
 #include "actors/storage/found_volume.hpp"
 #include "actors/storage/pool_data.hpp"
 #include "actors/storage/trash_room.hpp"
@@ -73,8 +74,12 @@ config_map option_changes(const saga_step& step, std::string_view now, std::stri
 outcome<void> limit_volume_in(const volume_work& at, const saga_step& step) {
   if (step.args.contains("options"))
     TRY(at.driver.configure_volume(volume_in(step), option_changes(step, "option.", "was_option.")));
-  return is_true(get(step.args, "keeps_size")) ? outcome<void>{}
-                                               : at.driver.limit_volume(volume_in(step), bytes_in(step, "size"));
+  if (is_true(get(step.args, "keeps_size"))) return {};
+  const auto bytes = bytes_in(step, "size");
+  TRY(at.driver.limit_volume(volume_in(step), bytes));
+  if (bytes == 0) return {};
+  if (step.args.contains("from_trash")) return check_fits_counted_size(at, volume_in(step), with_overshoot(bytes));
+  return bytes < bytes_in(step, "was") ? check_fits_counted_size(at, volume_in(step), bytes) : outcome<void>{};
 }
 
 outcome<void> release_volume_in(const volume_work& at, const saga_step& step) {
@@ -168,7 +173,9 @@ outcome<void> make_limited(const volume_work& at, const saga_step& step,
   TRY(take_name(at, volume_in(step), [&](const volume_id& volume) { return make(volume, request); }));
   if (request.size == 0) return {};
   auto limited = at.driver.limit_volume(volume_in(step), request.size);
-  return !limited && limited.error().code == fault::invalid && at_least ? outcome<void>{} : limited;
+  if (!limited) return limited.error().code == fault::invalid && at_least ? outcome<void>{} : limited;
+  if (step.kind != "volume.copy") return {};
+  return check_fits_counted_size(at, volume_in(step), with_overshoot(request.size));
 }
 
 outcome<void> act_in_pool(const volume_work& at, const saga_step& step) {

@@ -193,7 +193,8 @@ outcome<void> restore_volume_in_place(saga& plan, const snapshot& records, const
   plan.before.push_back({"volume.check", {{"pool", where.pool}, {"volume", former}}});
   if (quota_of(records, {table::custom_volumes, where.key()}) != entry.getQuota())
     plan.before.push_back(
-        {"volume.limit", {{"pool", where.pool}, {"volume", former}, {"size", config_in(record)["size"]}}});
+        {"volume.limit",
+         {{"pool", where.pool}, {"volume", former}, {"size", config_in(record)["size"]}, {"from_trash", "true"}}});
   plan.commit.conditions.push_back(unchanged(records, table::custom_volumes, where.key()));
   add_volume_event(plan, where, "storage-volume-restored", {{"trash", text(entry.getId())}});
   plan.after.push_back(

@@ -1,6 +1,7 @@
 """What a root disk may hold: the device's `size`, on the pools that can, and its refusal on the others."""
 
 import filecmp
+import os
 import pathlib
 import shutil
 import tempfile
@@ -213,6 +214,26 @@ class OnBtrfs(Sized, DaemonTest):
         self.refuses(troupe, "project", "set", source, "limits.disk=1GiB", saying='Storage volume "free"')
         self.assertNotEqual(troupe("exec", name, "--", "dd", "if=/dev/urandom", "of=/f", "bs=1M", "count=40", "conv=fsync", check=False).returncode, 0)
         self.assertEqual(self.daemon.get(f"/1.0/projects/{project}/state")["resources"]["disk"]["Usage"], 25 << 20)
+
+    def test_a_size_below_the_contents_does_not_lift_the_limit_of_a_project(self):
+        name, data = self.daemon.name("filled"), self.daemon.home / "data"
+        project, troupe = self.project("lowered", "limits.disk=100MiB")
+        data.write_bytes(os.urandom(8 << 20))
+        troupe("create", "busybox", name)
+        troupe("file", "push", data, f"{name}/root/data")
+        troupe("storage", "volume", "create", "default", "data", "size=20MiB")
+        troupe("storage", "volume", "file", "push", data, "default", "data/data")
+        for words in (("config", "device", "override", name, "root", "size=4MiB"), ("copy", name, "small", "-d", "root,size=4MiB"),
+                      ("storage", "volume", "set", "default", "data", "size=4MiB")):
+            self.refuses(troupe, *words, saying="more than its size")
+        troupe("delete", "--trash", name)
+        self.refuses(troupe, "trash", "restore", name, "--device", "root,size=4MiB", saying="more than its size")
+        troupe("trash", "restore", name)
+        self.assertEqual(self.daemon.get(f"/1.0/projects/{project}/state")["resources"]["disk"]["Usage"], 40 << 20)
+        troupe("storage", "volume", "file", "push", data, "default", "data/more")  # the former limit is back
+        troupe("config", "device", "override", name, "root", "size=15MiB")
+        troupe("file", "pull", f"{name}/root/data", self.daemon.home / "pulled")
+        self.assertTrue((self.daemon.home / "pulled").read_bytes() == data.read_bytes())
 
     def test_a_sum_does_not_wrap_around(self):
         _, troupe = self.project("wrap", "limits.processes=100")

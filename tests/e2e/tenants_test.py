@@ -396,7 +396,7 @@ class Tenants(RolesTest):
         self.assertEqual(self.call("GET", "/1.0", identity=late)[1]["metadata"]["auth"], "untrusted")
 
 
-class MountOptions(RolesTest):
+class OnBlockDevices(RolesTest):
     driver, program, pool_config = "loops", "trouped_with_loops", "{volume.size: 256MiB}"
 
     def test_an_unusual_option_is_refused(self):
@@ -405,6 +405,14 @@ class MountOptions(RolesTest):
         shop.must("POST", volumes, {"name": "v", "config": {"block.mount_options": "noatime"}})
         self.assertIn("lowlevel", shop.error("PATCH", f"{volumes}/v", {"config": unusual}))
         self.assertEqual(self.daemon.get(shop.path(f"{volumes}/v"))["config"]["block.mount_options"], "noatime")
+
+    def test_a_profile_does_not_lower_the_size_that_a_limit_counts(self):
+        shop = Tenant(self, "lowering", {"limits.disk": "1GiB"})
+        root = lambda size: {"devices": {"root": {"type": "disk", "path": "/", "pool": "default", "size": size}}}
+        shop.must("PATCH", "profiles/default", root("64MiB"))
+        shop.must("POST", "instances", {"name": "web", "source": {"type": "none"}})
+        self.assertIn("lower it on the instance", shop.error("PATCH", "profiles/default", root("1MiB")))
+        self.assertEqual(self.daemon.get(f"{shop.url}/state")["resources"]["disk"]["Usage"], 64 << 20)
 
 
 if __name__ == "__main__":
