@@ -11,6 +11,7 @@
 #include "actors/records/network_records.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "actors/records/volume_records.hpp"
+#include "actors/storage/writable_disks.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "persist/log_record.hpp"
@@ -54,9 +55,8 @@ instance_draft draft_from_trash(const snapshot& records, const std::string& proj
 /// disk, or its data belongs to the instance alone.
 std::string shared_source_of(const snapshot& records, const std::string& project, const config_map& device) {
   if (is_custom_disk(device)) return "volume " + volume_of_disk(records, project, device).key() + '/';
-  std::string source{get(device, "source")};
-  if (get(device, "type") != "disk" || !(source.starts_with('/') || source.starts_with("ceph"))) return "";
-  return (std::filesystem::path{source} / "").lexically_normal();
+  if (!is_host_disk(device)) return "";
+  return (std::filesystem::path{get(device, "source")} / "").lexically_normal();
 }
 
 std::set<std::string> sources_in_use(const snapshot& records) {
@@ -87,7 +87,7 @@ std::vector<std::string> protect_live_disks(const snapshot& records, entry_reade
   std::vector<std::string> out;
   for (const auto& [name, device] : effective.devices) {
     auto source = shared_source_of(records, draft.project, device);
-    if (source.empty() || given.contains(name) || is_true(get(device, "readonly"))) continue;
+    if (!is_writable_data_disk(device) || given.contains(name)) continue;
     auto overlaps = [&](const std::string& other) { return source.starts_with(other) || other.starts_with(source); };
     if (!has_original && std::ranges::none_of(used, overlaps)) continue;
     draft.devices[name] = device;

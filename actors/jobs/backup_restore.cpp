@@ -9,6 +9,7 @@
 #include "actors/records/versioned_ids.hpp"
 #include "actors/storage/trash_plans.hpp"
 #include "actors/storage/volume_plans.hpp"
+#include "actors/storage/writable_disks.hpp"
 #include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
 #include "messages/time.hpp"

@@ -9,6 +9,7 @@
 #include "actors/records/shared_pools.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "actors/storage/volume_snapshots.hpp"
+#include "actors/storage/writable_disks.hpp"
 #include "backends/backup/stored_files.hpp"
 #include "messages/rights.hpp"
 #include "runtime/base/text.hpp"
@@ -54,7 +55,7 @@ bool is_excluded_disk(const config_map& config, const std::string& name, const c
 }
 
 bool disk_needs_backup(const config_map& config, const std::string& name, const config_map& disk) {
-  return !is_true(get(disk, "readonly")) && !is_excluded_disk(config, name, disk);
+  return is_writable_data_disk(disk) && !is_excluded_disk(config, name, disk);
 }
 
 bool is_excluded_by_its_users(const snapshot& records, const volume_place& where) {
@@ -73,12 +74,6 @@ bool is_standby_copy(Reader spec) {
 }
 
 } // namespace
-
-bool is_host_disk(const config_map& device) {
-  auto source = get(device, "source");
-  return get(device, "type") == "disk" && !is_custom_disk(device) &&
-         (source.starts_with('/') || source.starts_with("ceph"));
-}
 
 std::string guest_path_of_disk(const std::string& name, const config_map& disk) {
   return get(disk, "path").empty() ? "/dev/" + name : std::string{get(disk, "path")};

@@ -8,8 +8,6 @@ namespace troupe {
 
 using backup_status_record = message<schema::BackupStatus>;
 
-/// Whether the device is a disk from a path of the host, or from Ceph outside of the pools. No backup has its data.
-bool is_host_disk(const config_map& device);
 /// The path by which backups.exclude names a disk: its mount point, or /dev/NAME if it has none.
 std::string guest_path_of_disk(const std::string& name, const config_map& disk);
 /// "/srv/db (disk data)"

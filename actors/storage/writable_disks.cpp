@@ -53,12 +53,17 @@ device_map guard_written_record(write& written, const snapshot& records, const e
 
 } // namespace
 
-bool is_writable_data_disk(const config_map& device) {
-  if (get(device, "type") != "disk" || is_true(get(device, "readonly"))) return false;
+bool is_host_disk(const config_map& device) {
   const auto source = get(device, "source");
-  const bool holds_no_data =
-      source.ends_with(".sock") || matches_key("/etc/localtime /etc/timezone /proc /proc/* /sys /sys/*", source);
-  return is_custom_disk(device) || source.starts_with("ceph") || (source.starts_with('/') && !holds_no_data);
+  return get(device, "type") == "disk" && !is_custom_disk(device) &&
+         (source.starts_with('/') || source.starts_with("ceph"));
+}
+
+bool is_writable_data_disk(const config_map& device) {
+  if (is_true(get(device, "readonly"))) return false;
+  if (!is_host_disk(device)) return is_custom_disk(device);
+  const auto source = get(device, "source");
+  return !source.ends_with(".sock") && !matches_key("/etc/localtime /etc/timezone /proc /proc/* /sys /sys/*", source);
 }
 
 bool writes_to_data_of(const snapshot& records, const expansion& original, const std::string& project,

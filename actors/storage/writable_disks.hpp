@@ -7,7 +7,9 @@
 // its metadata: the devices under a key of their own, and a sentence for people in the list "notices".
 namespace troupe {
 
-/// Whether the device is a writable disk on a custom volume, a path of the host or a Ceph source.
+/// Whether the device is a disk from a path of the host, or from Ceph outside of the pools. No backup has its data.
+bool is_host_disk(const config_map& device);
+/// Whether the device is a writable custom volume or host disk. Sockets and the kernel's file systems hold no data.
 bool is_writable_data_disk(const config_map& device);
 
 /// Whether a disk of an instance in `project` writes where `original` does. Exclusive volumes have their own guard at
