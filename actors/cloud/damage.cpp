@@ -116,7 +116,9 @@ names obstacles_in(const snapshot& records) {
 
 std::string full_ceph_advice(const ceph_health& health) {
   if (std::ranges::count(health.checks, "OSD_FULL", &ceph_check::code) == 0) return {};
-  return "Ceph is full, and takes no writes; for each member with a full disk, " + run_cloud("disk add MEMBER DISK");
+  return "Ceph is full, and takes no writes; delete stopped instances, volumes, snapshots or the trash, or for each "
+         "member with a full disk, " +
+         run_cloud("disk add MEMBER DISK");
 }
 
 error with_advice(const snapshot& records, error why) {

@@ -110,6 +110,33 @@ class Images(CephTest, Api):
         self.daemon.stop()
         self.daemon.start()
 
+    def test_a_full_ceph_can_be_emptied(self):
+        name, disk, trashed = self.history("one", "two", "now"), self.volume("block", size="8MiB"), self.volume("block", size="8MiB")
+        self.must("DELETE", f"{VOLUMES}/{trashed}?trash=true")
+        self.addCleanup(self.daemon.troupe, "trash", "empty", "--yes")
+        entry, = self.daemon.get("/1.0/trash")
+        root = f"container_{name}"
+        others = f"custom_default_{disk}.block", f"custom_default_trash-{entry.split('/')[-1]}.block"
+        self.await_images(root, f"{root}@snapshot_one", f"{root}@snapshot_two", *others)
+
+        def set_full(ratio, wanted):
+            for level in ("nearfull", "backfillfull", "full"):
+                ceph.command("osd", f"set-{level}-ratio", ratio)
+            flags = lambda: [one["flags_names"].split(",") for one in ceph.command("osd", "dump")["pools"] if one["pool_name"] == self.osd_pool][0]
+            eventually(lambda: ("full" in flags()) == wanted, "the pool's flag", 60)
+
+        self.addCleanup(set_full, "0.9", False)
+        set_full("0.0001", True)
+        self.assertIn("No space", self.refusal("POST", VOLUMES, {"name": "more", "content_type": "block"}))
+        self.daemon.troupe("delete", f"{name}/one")
+        self.await_images(root, f"{root}@snapshot_two", *others)
+        self.daemon.troupe("delete", name)
+        self.daemon.lxc("storage", "volume", "delete", "default", disk)
+        self.daemon.troupe("trash", "empty", "--yes")
+        self.await_images()
+        self.await_tidy()
+        self.assertEqual(ceph.tool("rbd", "trash", "list", "--all", self.osd_pool), "")
+
     def test_a_device_of_a_killed_daemon_is_unmapped_without_a_blocklist_entry(self):
         name, before = self.create(start=True), ceph.blocklist()
         self.daemon.stop(signal.SIGKILL)

@@ -169,10 +169,12 @@ outcome<uint64_t> ceph_store::usage(const std::string& handle, usage_of what) {
       .get<uint64_t>();
 }
 
-outcome<bool> ceph_store::rename_image(const std::string& from, const std::string& to) {
+outcome<bool> ceph_store::rename_image(const nlohmann::json& image, const std::string& to) {
+  std::string from = image.at("name");
   if (from == to) return true;
   std::unique_lock naming{naming_};
-  auto renamed = calls_->change("rename", {{"name", from}, {"to", to}}, "Cannot rename the RBD image " + from);
+  auto renamed = calls_->change("rename", {{"name", from}, {"id", image.at("id")}, {"to", to}},
+                                "Cannot rename the RBD image " + from);
   if (!renamed && renamed.error().code == fault::already_exists) return false;
   return renamed.map([](auto&&) { return true; });
 }
@@ -183,7 +185,7 @@ outcome<bool> ceph_store::rename(const std::string& handle, const part_name& nam
   auto part = TRY(require_part(handle));
   auto image = TRY(describe(part.address()));
   auto wanted = rbd_name_of(name, handle.ends_with(disk_suffix));
-  if (!part.is_snapshot) return rename_image(image.at("name"), wanted.empty() ? rbd_name_by_handle(handle) : wanted);
+  if (!part.is_snapshot) return rename_image(image, wanted.empty() ? rbd_name_by_handle(handle) : wanted);
   auto title = name.kind == "images" ? "readonly" : "snapshot_" + name.snapshot;
   auto* now = snapshot_with(image, "number", part.snapshot);
   if (!now || now->at("name") == title || image.at("name") != wanted || !is_plain_rbd_name(title)) return true;
@@ -206,19 +208,19 @@ outcome<void> ceph_store::remove_snapshot(const std::string& handle, const rbd_p
 }
 
 // Removes an image that no volume has any more, and then its parents of that kind. One with snapshots only frees its
-// name.
+// name. A rename creates an object, which a full pool refuses, so the removal does not depend on it.
 outcome<void> ceph_store::collect(std::string image) {
   while (!image.empty() && !TRY(calls_->value_of(zombie_key(image))).empty()) {
     auto facts = describe({{"id", image}});
     TRY(unless_missing(facts));
-    std::string name = facts ? facts->at("name") : "";
-    if (facts) TRY(rename_image(name, "zombie_troupe_" + image));
-    if (facts && !facts->at("snapshots").empty()) return {};
-    // By name also if it cannot be opened: that completes an interrupted removal.
     auto zombie = "zombie_troupe_" + image;
+    outcome<bool> renamed = facts ? rename_image(*facts, zombie) : true;
+    if (facts && !facts->at("snapshots").empty()) return renamed.map([](bool) {});
+    // Also if it cannot be opened: that completes an interrupted removal.
+    std::string name = facts ? facts->at("name").get<std::string>() : zombie;
     TRY(with_removal_claim(*calls_, zombie, data_deadline, [&] {
-      return unless_missing(
-          calls_->change("remove", {{"name", zombie}}, "Cannot remove the RBD image " + name, data_deadline));
+      return unless_missing(calls_->change("remove", {{"name", zombie}, {"id", image}},
+                                           "Cannot remove the RBD image " + name, data_deadline));
     }));
     TRY(calls_->set({{zombie_key(image), ""}}));
     image = facts ? facts->at("parent") : "";

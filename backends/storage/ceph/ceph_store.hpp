@@ -87,7 +87,7 @@ private:
   outcome<nlohmann::json> describe(nlohmann::json image);
   nlohmann::json new_image(nlohmann::json request, const std::string& name) const;
   outcome<void> take_snapshot(const part_request& part);
-  outcome<bool> rename_image(const std::string& from, const std::string& to);
+  outcome<bool> rename_image(const nlohmann::json& image, const std::string& to); // as `describe` returns it
   outcome<void> remove_snapshot(const std::string& handle, const rbd_part& part);
   outcome<void> collect(std::string image);
   outcome<void> collect_all();

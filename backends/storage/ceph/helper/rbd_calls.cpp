@@ -115,11 +115,31 @@ json remove_snapshot(connection& to, const json& request) {
   return checked(CEPH(rbd_snap_remove)(image.get(), name.c_str()));
 }
 
+// {"name", "id", "to"}. An interrupted removal leaves its image in RBD's trash, and another image may have got the name
+// since.
 json rename_image(connection& to, const json& request) {
   std::string from = request.at("name"), name = request.at("to");
+  if (id_of(open_image(to, {{"name", from}}, false)) != request.at("id").get<std::string>()) throw failure{ENOENT};
   return checked(CEPH(rbd_rename)(to.pool(), from.c_str(), name.c_str()));
 }
 
+// Empty: the image cannot be opened.
+std::string present_name(connection& to, const json& request) try {
+  return image_name(open_image(to, request, false));
+} catch (const failure& why) {
+  if (why.number != ENOENT) throw;
+  return "";
+}
+
+// librbd creates this empty object at the pool's first removal, which a full pool would refuse.
+void create_rbd_trash(connection& to) {
+  std::unique_ptr<void, void (*)(void*)> write{CEPH(rados_create_write_op)(), CEPH(rados_release_write_op)};
+  CEPH(rados_write_op_create)(write.get(), LIBRADOS_CREATE_IDEMPOTENT, nullptr);
+  checked(CEPH(rados_write_op_operate)(write.get(), to.pool(), "rbd_trash", nullptr, LIBRADOS_OPERATION_FULL_FORCE));
+}
+
+// {"name"}. With an {"id"}, that image is removed whatever its name, and the name only finds the remains of one that
+// cannot be opened. librbd removes an image by way of its trash, where an interrupted removal leaves it.
 // A large image takes hours, so the daemon's deadline is long. librbd can deadlock, which would stop the pool's
 // clean-up for that long. SIGALRM therefore ends the worker when the removal makes no progress.
 json remove_image(connection& to, const json& request) {
@@ -129,8 +149,18 @@ json remove_image(connection& to, const json& request) {
   };
   std::shared_ptr<void> disarms{nullptr, [](void*) { alarm(0); }};
   progress(0, 0, nullptr);
-  return checked(
-      CEPH(rbd_remove_with_progress)(to.pool(), request.at("name").get<std::string>().c_str(), progress, nullptr));
+  create_rbd_trash(to);
+  auto remove = [&](const std::string& name) {
+    return CEPH(rbd_remove_with_progress)(to.pool(), name.c_str(), progress, nullptr);
+  };
+  if (!request.contains("id")) return checked(remove(request.at("name")));
+  std::string id = request.at("id");
+  int result = CEPH(rbd_trash_remove_with_progress)(to.pool(), id.c_str(), true, progress, nullptr);
+  if (result != -ENOENT) return checked(result);
+  auto name = present_name(to, request);
+  result = remove(name.empty() ? request.at("name").get<std::string>() : name);
+  if (result == -ENOENT && !present_name(to, request).empty()) throw failure{EIO, "librbd has left it in the pool"};
+  return checked(result);
 }
 
 json grow(connection& to, const json& request) {
