@@ -1,11 +1,16 @@
 #include "cli/resources/standard_commands.hpp"
 
+#include "cli/base/fields.hpp"
+#include "cli/list/text.hpp"
 #include "cli/remote/chosen_server.hpp"
 #include "cli/resources/arguments.hpp"
 #include "cli/resources/verbs.hpp"
+#include "cli/tasks/dry_run.hpp"
 #include "messages/try.hpp"
 
 #include <algorithm>
+#include <iostream>
+#include <nlohmann/json.hpp>
 
 namespace troupe {
 namespace {
@@ -34,6 +39,26 @@ outcome<void> list_standard(const invocation& call) {
 
 outcome<void> create_standard(const resource& one, const invocation& call) {
   return create_typed(one, call, {{call.kind->name_field, one.name}});
+}
+
+/// A line for each entry of the trash that is in the pool.
+outcome<std::vector<std::string>> trash_lines_of_pool(const resource& pool) {
+  std::vector<std::string> out;
+  if (listed(TRY(read_resource(pool)), "used_by", " ").find("/1.0/trash/") == std::string::npos) return out;
+  for (auto all = TRY(pool.on.at.get("/1.0/trash?recursion=1&all-projects=true")); const auto& entry : all)
+    if (text_of(entry, "pool") == pool.name)
+      out.push_back(printable((entry["type"] == "instance" ? "instance " : "volume ") + text_of(entry, "project") +
+                              '/' + text_of(entry, "name")));
+  return out;
+}
+
+outcome<void> delete_pool_with_trash(const resource& pool, const invocation& call) {
+  auto entries = TRY(trash_lines_of_pool(pool));
+  TRY(destroy_data(pool, call, "DELETE", nullptr));
+  for (const auto& entry : entries)
+    std::cout << (call.flag("--dry-run") ? "Would delete" : "Deleted") << " from the trash, with its pool: " << entry
+              << '\n';
+  return {};
 }
 
 enum class naming { none, one, several }; // how many resources of the kind itself a command names
@@ -76,6 +101,11 @@ std::vector<standard_verb> verbs_of(const resource_kind& kind) {
        {arg::key, arg::property}},
       {"rename", "Rename " + a_noun, with<find_standard, rename_resource>, naming::one, {arg::new_name}, false},
       {"delete", "Delete " + noun + "s", with_each<find_standard, delete_resource>, naming::several, {}, false}};
+  if (kind.type == "storage_pool") {
+    out.back().summary += ", with their entries of the trash";
+    out.back().run = with_each<find_standard, delete_pool_with_trash>;
+    out.back().more = {dry_run_option, plan_option};
+  }
   std::erase_if(out, [&](auto& verb) { return verb.name == "rename" && !kind.renamable; });
   return out;
 }
