@@ -1,11 +1,13 @@
 #include "actors/archives/labels.hpp"
 #include "actors/messaging/pool_drivers.hpp"
+#include "actors/messaging/readiness.hpp"
 #include "actors/records/mention_index.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/records/records.hpp"
 #include "actors/records/trash_records.hpp"
 #include "actors/records/versioned_ids.hpp"
 
+#include <algorithm>
 #include <caf/event_based_actor.hpp>
 
 namespace troupe {
@@ -170,6 +172,13 @@ void write_due(const labels_ptr& me) {
       });
 }
 
+// A pool that is still opening would not learn the names of its snapshots.
+bool have_pools_opened(const services& with) {
+  return std::ranges::all_of(keys_of(with.db.read(), table::pools), [&](const std::string& name) {
+    return !with.pools->find(name) || with.pools->find_opened(name);
+  });
+}
+
 void bring_up_to_date(const labels_ptr& me) {
   auto records = me->with.db.read();
   for (auto where :
@@ -195,7 +204,10 @@ handlers label_keeping(caf::event_based_actor* self, services& with) {
         me->due.insert(news.which.begin(), news.which.end());
         write_due(me);
       },
-      [me](look_at_all) { bring_up_to_date(me); },
+      [me](look_at_all) {
+        when_ready(
+            me->self, me->with, [me] { return have_pools_opened(me->with); }, [me] { bring_up_to_date(me); });
+      },
       [me](end_pause) {
         me->pausing = false;
         write_due(me);
