@@ -20,6 +20,15 @@ def parts():
     return [name for name in datasets() if "/containers/" in name or "/custom/" in name]
 
 
+def destroy_foreign_snapshots():
+    """False if the daemon has renamed one meanwhile."""
+    rows = [line.split() for line in run("zfs", "list", "-Ht", "snapshot", "-o", "name,troupe:snapshot", check=False).stdout.splitlines()]
+    foreign = [name for name, label in rows if label == "-" and "@snapshot-" in name]
+    for name in foreign:
+        run("zfs", "destroy", name, check=False)
+    return not foreign
+
+
 class RandomHistory(RandomHistoryCases, DaemonTest):
     driver = "zfs"
     steps = 500
@@ -80,12 +89,12 @@ class Identity(Api, DaemonTest):
         self.assert_history(UUID, "first", "now")
 
     def test_a_namesake_of_an_administrator_is_neither_cloned_nor_destroyed(self):
+        self.addCleanup(eventually, destroy_foreign_snapshots, "the end of the administrator's snapshots")
         volume = self.volume()
         self.take_snapshot(volume, "one", "ours")
         self.take_snapshot(volume, "two", "ours too")
         self.put(volume, "theirs")
         one, two = self.await_name(volume, "one"), self.await_name(volume, "two")
-        self.addCleanup(run, "sh", "-c", "zfs list -Ho name -t snapshot | grep -E '@(snapshot-one|snapshot-two)$' | xargs -rn1 zfs destroy")
         run("zfs", "rename", one, "@moved")
         run("zfs", "snapshot", one)
         self.must("DELETE", f"{VOLUMES}/{volume}/snapshots/one")
@@ -107,6 +116,7 @@ class Identity(Api, DaemonTest):
         run("zfs", "destroy", snapshot)
         report = f"the snapshot one of custom/default_{volume}"
         eventually(lambda: report in self.warnings().get(DEGRADED, ""), "the warning")
+        self.daemon.troupe("warning", "delete", "--all")
         self.restart()
         eventually(lambda: report in self.daemon.troupe("doctor", check=False).stdout, "the doctor's finding")
         self.must("DELETE", f"{VOLUMES}/{volume}/snapshots/one")
@@ -120,8 +130,7 @@ class Identity(Api, DaemonTest):
         run("zfs", "destroy", stray)
         eventually(lambda: NOT_FREED not in self.warnings(), "the end of the warning")
 
-    def test_a_label_that_is_inherited_is_no_handle(self):
-        """A pool in a delegated dataset inherits the label of the outer server's volume."""
+    def test_a_label_that_is_inherited_as_in_a_delegated_dataset_is_no_handle(self):
         run("zfs", "set", f"troupe:volume={UUID}", "default")
         self.addCleanup(run, "zfs", "inherit", "troupe:volume", "default")
         volume = self.volume()
