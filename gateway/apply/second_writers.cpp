@@ -20,6 +20,7 @@ struct service_facts {
   std::string image; // without its tag or digest
   std::vector<std::string> aliases = {};
   device_map disks = {}; // the writable ones
+  config_map environment = {};
   bool is_running = false, starts_at_boot = false;
 };
 
@@ -28,6 +29,8 @@ service_facts service_facts_of(resource_ref of, const std::string& image, const 
   std::erase_if(devices, [](const auto& one) { return !is_writable_data_disk(one.second); });
   service_facts out{std::move(of), image.substr(0, image.find_first_of(":@")), {}, std::move(devices)};
   if (auto aliases = get(config, "oci.dns.aliases"); !aliases.empty()) out.aliases = words_of(aliases);
+  for (const auto& [key, value] : config)
+    if (key.starts_with("environment.")) out.environment.emplace(key, value);
   out.starts_at_boot = is_true(get(config, "boot.autostart"));
   return out;
 }
@@ -100,6 +103,18 @@ std::string common_source(const api_session& session, const service_facts& one, 
   return "";
 }
 
+// A stack under a new name has the environment and the directories that it had before. Two stacks of one image that
+// share a directory on purpose differ in these. The live environment also has the image's variables.
+bool has_own_settings(const api_session& session, const service_facts& started, const service_facts& live) {
+  if (!std::ranges::includes(live.environment, started.environment)) return true;
+  for (const auto& [name, disk] : started.disks)
+    for (const auto& [other_name, other] : live.disks)
+      if (is_host_disk(disk) && is_host_disk(other) && get(disk, "path") == get(other, "path") &&
+          get(disk, "source") != get(other, "source") && !may_have_moved(session, other, disk))
+        return true;
+  return false;
+}
+
 outcome<void> check_beside_unlisted(const api_session& session, const service_facts& started, bool is_new,
                                     const service_facts& unlisted) {
   if (!unlisted.is_running && !unlisted.starts_at_boot) return {};
@@ -116,9 +131,10 @@ outcome<void> check_beside_foreign(const api_session& session, const service_fac
                                    const service_facts& foreign) {
   if (!foreign.is_running || !is_same_service(started, foreign)) return {};
   const auto source = common_source(session, started, foreign);
-  if (source.empty()) return {};
+  if (source.empty() || has_own_settings(session, started, foreign)) return {};
   return fail(fault::in_use, "The same service runs on the data in " + source + " already, as \"" + foreign.of.name() +
-                                 "\". Stop or delete that instance first, or use the former name of the stack");
+                                 "\". Stop or delete that instance first, or use the former name of the stack. If both "
+                                 "are meant to share that directory, give this one another environment");
 }
 
 } // namespace

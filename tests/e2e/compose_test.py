@@ -219,6 +219,14 @@ class Compose(RegistryTest):
         self.apply(name, "--prune", "--yes")
         self.assertEqual(self.daemon.get("/1.0/instances"), [f"/1.0/instances/{named}"])
 
+    def test_two_stacks_of_one_image_share_a_directory_on_purpose(self):
+        media = self.daemon.home / "media"
+        for word, more in (("films", "volumes: ['%s:/media', './config:/config']"), ("series", "volumes: ['%s:/media', './config:/config']"),
+                           ("music", "volumes: ['%s:/media'], environment: {KIND: music}")):
+            self.apply(self.stack(word, f"services: {{library: {{image: $IMAGE, {more % media}}}}}"))
+        self.assertEqual([one["status"] for one in self.daemon.get("/1.0/instances?recursion=1")], ["Running"] * 3)
+        self.assertNotIn("shared data", self.daemon.troupe("doctor", check=False).stdout)
+
     def test_new_settings_wait_for_the_new_image(self):
         def declare(tag, path):
             image = self.registry.push(f"db:{tag}", script=f"echo {tag} >>{path}/starts; echo up {tag}; {SERVE}")
