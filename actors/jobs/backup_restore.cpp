@@ -304,6 +304,8 @@ private:
     draft.profiles = wanted_.profiles.value_or(draft.profiles);
     if (to.is_copy)
       for (const char* key : {"volatile.uuid", "oci.dns.aliases"}) draft.config.erase(key);
+    if (to.is_copy && is_true(get(draft.config, "boot.autostart"))) // it could take the original's ports at boot
+      draft.config.erase("boot.autostart");
     mark_for_replication(draft.config, run_.context.records(), to);
     override_keys(draft.config, wanted_.config);
     TRY(settle_devices(index, to, draft.profiles, volume_ids, draft.devices));

@@ -2,6 +2,7 @@
 
 #include "actors/config/application.hpp"
 #include "actors/records/instance_records.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/volume_records.hpp"
 #include "messages/config_key.hpp"
 #include "messages/json_text.hpp"
@@ -51,6 +52,15 @@ device_map guard_written_record(write& written, const snapshot& records, const e
   return shared;
 }
 
+// Without the key it starts at boot only if it was running. Otherwise it could take the original's published ports.
+void unset_autostart(write& instance) {
+  const auto record = spec_record::from_bytes(*instance.value);
+  if (auto config = config_in(record); is_true(get(config, "boot.autostart"))) {
+    config.erase("boot.autostart");
+    instance = put(instance.where, instance.key, with_config(record, config));
+  }
+}
+
 } // namespace
 
 bool is_host_disk(const config_map& device) {
@@ -81,8 +91,10 @@ bool writes_to_data_of(const snapshot& records, const expansion& original, const
 void guard_original_data(saga& plan, const snapshot& records, const expansion& original) {
   device_map shared;
   for (auto& one : plan.commit.writes) {
-    if (one.value && one.where == table::instances)
+    if (one.value && one.where == table::instances) {
       shared = guard_written_record<schema::InstanceSpec>(one, records, original);
+      if (is_application(original.config)) unset_autostart(one);
+    }
     if (one.value && one.where == table::snapshots) guard_written_record<schema::SnapshotSpec>(one, records, original);
   }
   if (!is_application(original.config))

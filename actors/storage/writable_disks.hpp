@@ -18,7 +18,7 @@ bool writes_to_data_of(const snapshot& records, const expansion& original, const
                        const config_map& disk);
 
 /// For a saga that commits a copy of `original`. The copy of an application and its snapshots get such disks read-only
-/// ("read_only_disks"). Other instances share them, as in LXD ("shared_disks").
+/// ("read_only_disks"), and it loses boot.autostart=true. Other instances share them, as in LXD ("shared_disks").
 void guard_original_data(saga& plan, const snapshot& records, const expansion& original);
 
 /// For a saga that packs only the root disk into `what`. Names the data of an application that is left out

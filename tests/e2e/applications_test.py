@@ -10,6 +10,7 @@ import unittest
 import urllib.request
 
 from identities import free_port
+from jobs_e2e import BackupJob
 from oci_registry import SERVE, RegistryTest, layer, symlink
 from troupe_e2e import COMMAND_SECONDS, BIN, eventually, run
 
@@ -104,6 +105,17 @@ class Applications(RegistryTest):
         self.assertEqual(troupe("import", archive, copy).stderr, "")
         self.assertNotIn("readonly", self.instance(copy)["devices"]["data"])
         self.daemon.delete(copy)
+
+    def test_a_copy_does_not_start_at_boot_in_the_place_of_its_original(self):
+        name, copy = self.launch("booting", self.plain, "-c", "boot.autostart=true"), self.daemon.name("idle")
+        job = BackupJob(self.daemon, name, {"instances": name})
+        self.addCleanup(job.delete)
+        job.run()
+        for words in (("copy", name, copy), ("backup", "restore", job.name, name, copy)):
+            self.daemon.troupe(*words)
+            autostart = [self.instance(each)["config"].get("boot.autostart") for each in (name, copy)]
+            self.daemon.delete(copy)
+            self.assertEqual(autostart, ["true", None], words)
 
     def test_the_copy_of_a_system_container_shares_its_directory_and_says_so(self):
         name, copy, troupe = self.daemon.name("system"), self.daemon.name("sharing"), self.daemon.troupe
