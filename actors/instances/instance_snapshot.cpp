@@ -7,6 +7,7 @@
 #include "actors/projects/policy.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/records/root_volumes.hpp"
@@ -68,6 +69,15 @@ void set_described_config(Builder into, Config config, std::string_view descript
   keys.erase(key);
   if (!description.empty()) keys[key] = description;
   fill(into.initConfig(static_cast<unsigned>(keys.size())), keys);
+}
+
+// A snapshot from before the protection must not lift it.
+snapshot_record with_protection_of(const instance_data& me, const snapshot_record& taken) {
+  constexpr const char* key = "security.protection.delete";
+  if (!is_true(config_in(me.spec().value_or(spec_record{}))[key])) return taken;
+  auto config = config_in(taken);
+  config[key] = "true";
+  return with_config(taken, config);
 }
 
 message<schema::UpdateInstance> as_it_was(const snapshot_record& taken, const std::string& etag, bool from_state) {
@@ -231,7 +241,7 @@ outcome<std::shared_ptr<saga>> plan_restore(const instance_data& me, const envel
   auto taken = load<schema::SnapshotSpec>(records, table::snapshots, key);
   if (!taken) return fail(fault::not_found, "Snapshot not found");
   bool from_state = stateful && taken->read([](auto s) { return s.getStateful(); });
-  auto plan = plan_change(me, {as_it_was(*taken, etag, from_state), request.head}, true);
+  auto plan = plan_change(me, {as_it_was(with_protection_of(me, *taken), etag, from_state), request.head}, true);
   if (!plan) return plan;
   auto& work = **plan;
   work.kind = "instance.restore";

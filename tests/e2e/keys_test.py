@@ -322,6 +322,14 @@ class KeysTest(DaemonTest):
             self.assertEqual(root.stat().st_uid, 0)  # ids on disk are the guest's own
         self.daemon.lxc("delete", "--force", name)
 
+    def test_a_restore_keeps_the_protection(self):
+        name = self.daemon.name("restored")
+        for words in (("create", "--empty", name), ("snapshot", name, "before"), ("config", "set", name, "security.protection.delete=true"), ("restore", name, "before")):
+            self.daemon.troupe(*words)
+        self.assertIn("protected", self.daemon.troupe("delete", name, check=False).stderr)
+        self.set("security.protection.delete=", name=name)
+        self.daemon.troupe("delete", name)
+
     def test_what_runs_is_not_saved_and_the_refusal_says_why(self):
         why = "CRIU of Debian 12 can restore neither an unprivileged container with a veth NIC nor one with systemd"
         self.assertIn(why, self.refused("migration.stateful=true"))
