@@ -14,6 +14,7 @@
 #include <sys/ioctl.h>
 #include <sys/signalfd.h>
 #include <unistd.h>
+#include <utility>
 
 namespace troupe {
 
@@ -96,6 +97,7 @@ public:
       stream->close();
       stream->work();
     }
+    if (deaf_ && write_error_ != EPIPE) return fail_errno(write_error_, "Cannot write the command's output");
     return deaf_ ? streams_end::output_unread : left_ ? streams_end::left_by_user : streams_end::closed_by_server;
   }
 
@@ -137,7 +139,7 @@ private:
     if (kind == websocket::frame::text && bytes.empty()) {
       if (finished_.insert(name).second) --outputs_;
     } else if (!write_waiting(name == "2" ? STDERR_FILENO : STDOUT_FILENO, bytes)) {
-      deaf_ = true;
+      if (!std::exchange(deaf_, true)) write_error_ = errno;
     }
   }
 
@@ -197,6 +199,7 @@ private:
   std::set<std::string> finished_;
   int outputs_ = 0;
   bool input_ended_ = false, led_ = false, left_ = false, deaf_ = false;
+  int write_error_ = 0; // why the output could not be written
 };
 
 } // namespace

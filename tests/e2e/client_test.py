@@ -200,6 +200,12 @@ class Inside:
                 ended = client("exec", prefix + self.c, *options, "--", "sh", "-c", script.format(closed), stdin="in", check=False)
                 self.assertEqual((ended.returncode, self.here("exec", self.c, "cat", "/root/dump").stdout), (7, dumped))
 
+    def test_an_output_that_cannot_be_written_is_an_error(self):
+        with open("/dev/full", "w") as full:
+            ended = subprocess.run([TROUPE, "exec", self.c, "--", "echo", "dump"], stdin=subprocess.DEVNULL, stdout=full, stderr=subprocess.PIPE, text=True, env=self.daemon.env)
+        self.assertEqual(ended.returncode, 1)
+        self.assertIn("No space left", ended.stderr)
+
     def test_signals_go_to_the_command(self):
         runs = subprocess.Popen([TROUPE, "exec", self.c, "--", "sh", "-c", "trap 'echo got; exit 5' TERM; echo ready; while :; do sleep 0.1; done"],
                                 env=self.daemon.env, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True)
