@@ -3,6 +3,7 @@
 #include "messages/try.hpp"
 
 #include <linux/rtnetlink.h>
+#include <netlink/route/link/vxlan.h>
 #include <netlink/route/route.h>
 #include <set>
 #include <string_view>
@@ -11,13 +12,18 @@
 namespace troupe {
 namespace {
 
-bool is_default_route_over(rtnl_route* route, int link) {
+bool is_default_route(rtnl_route* route) { return nl_addr_get_prefixlen(rtnl_route_get_dst(route)) == 0; }
+
+// The host would lose a default route, or one through a router. Others only lead to the interface's own neighbors.
+bool is_outward_route_over(rtnl_route* route, int link) {
   auto family = rtnl_route_get_family(route);
-  if ((family != AF_INET && family != AF_INET6) || rtnl_route_get_type(route) != RTN_UNICAST ||
-      nl_addr_get_prefixlen(rtnl_route_get_dst(route)) != 0)
-    return false;
-  for (int hop = 0; hop < rtnl_route_get_nnexthops(route); ++hop)
-    if (rtnl_route_nh_get_ifindex(rtnl_route_nexthop_n(route, hop)) == link) return true;
+  if ((family != AF_INET && family != AF_INET6) || rtnl_route_get_type(route) != RTN_UNICAST) return false;
+  for (int number = 0; number < rtnl_route_get_nnexthops(route); ++number) {
+    auto* hop = rtnl_route_nexthop_n(route, number);
+    if (rtnl_route_nh_get_ifindex(hop) == link &&
+        (is_default_route(route) || rtnl_route_nh_get_gateway(hop) != nullptr))
+      return true;
+  }
   return false;
 }
 
@@ -28,6 +34,8 @@ bool has_link_kind(rtnl_link* link, std::string_view kind) {
 // The kernel reports a veth's peer in the same field as a VLAN's parent, and either may be in another namespace.
 bool depends_on_link(rtnl_link* upper, rtnl_link* lower) {
   if (rtnl_link_get_master(lower) == rtnl_link_get_ifindex(upper)) return true;
+  if (uint32_t underlay = 0; has_link_kind(upper, "vxlan") && rtnl_link_vxlan_get_link(upper, &underlay) == 0)
+    return static_cast<int>(underlay) == rtnl_link_get_ifindex(lower);
   int32_t other_namespace = 0;
   return rtnl_link_get_link(upper) == rtnl_link_get_ifindex(lower) && !has_link_kind(upper, "veth") &&
          rtnl_link_get_link_netnsid(upper, &other_namespace) != 0;
@@ -46,7 +54,8 @@ outcome<std::string> own_use_of_link(nl_sock* socket, rtnl_link* link) {
   });
   if (!use.empty()) return use;
   netlink::for_each<rtnl_route>(TRY(netlink::dump_routes(socket)), [&](rtnl_route* route) {
-    if (is_default_route_over(route, index)) use = name + " has a default route";
+    if (use.empty() && is_outward_route_over(route, index))
+      use = name + (is_default_route(route) ? " has a default route" : " has a route through a gateway");
   });
   return use;
 }

@@ -69,11 +69,14 @@ class BridgeTest(NetworkTest):
     def test_a_physical_nic_does_not_take_what_the_host_uses(self):
         self.host.ip("link add lan up type bridge", "address add 192.0.2.10/24 dev lan", "link add port up master lan type veth peer name portpeer",
                      "link add lower up type veth peer name lowerpeer", "link add upper link lower up type macvlan", "address add 2001:db8:9::1/64 dev upper nodad",
-                     "link add bare up type veth peer name barepeer", "link set barepeer up", "route add default dev bare metric 900")
-        self.addCleanup(self.host.ip, *(f"link delete {link}" for link in ("lan", "port", "lower", "bare")))
+                     "link add bare up type veth peer name barepeer", "link set barepeer up", "route add default dev bare metric 900",
+                     "link add under up type veth peer name underpeer", "link add tunnel up type vxlan id 9 dstport 4789 dev under", "address add 198.51.100.9/24 dev tunnel",
+                     "link add side up type veth peer name sidepeer", "link set sidepeer up", "route add 203.0.113.0/24 via 192.0.2.77 dev side onlink")
+        self.addCleanup(self.host.ip, *(f"link delete {link}" for link in ("lan", "port", "lower", "bare", "under", "side")))
         routes = lambda: self.host.run("ip", "route").stdout.replace("linkdown ", "")
         before = routes()
-        for parent, use in (("eth0", "eth0 has the address"), ("port", "lan has the address"), ("lower", "upper has the address"), ("bare", "bare has a default route")):
+        for parent, use in (("eth0", "eth0 has the address"), ("port", "lan has the address"), ("lower", "upper has the address"), ("bare", "bare has a default route"),
+                            ("under", "tunnel has the address"), ("side", "side has a route through")):
             self.assertIn(use, self.daemon.troupe("config", "device", "add", self.guest.name, "eth1", "nic", "nictype=physical", f"parent={parent}", check=False).stderr)
         self.rejects("set", self.bridge, "bridge.external_interfaces=bare", saying="default route")
         self.create(names=["uplink"], settings=["--type=physical", "parent=eth0"])
