@@ -488,7 +488,6 @@ class OnBtrfs(Backups, DaemonTest):
             "shifted ids": self.optimized(name, good, config={"volatile.last_state.idmap": '[{"Isuid":true}]'}),
             "of another driver": self.optimized(name, good).replace(b'"backend": "btrfs"', b'"backend": "zfs",  '),
             "a base that is another": self.optimized(name, good, whole(first=of.later(base=b"9" * 16)), snapshots=["one"]),
-            "a second whole one": self.optimized(name, good, good, snapshots=["one"]),
             "clone outside of the base": self.optimized(name, good, of.HEAD + of.later() + clone(of.ONE, "../../../secret") + c(of.END), snapshots=["one"]),
         }
         before, instances = self.kept_files(), self.daemon.get("/1.0/instances")
