@@ -1,3 +1,4 @@
+#include "actors/jobs/backup_status.hpp"
 #include "actors/jobs/job_selection.hpp"
 #include "actors/jobs/replicator.hpp"
 #include "actors/records/location.hpp"
@@ -190,6 +191,17 @@ private:
                                              : "; it cannot return to the source: " + back.error().message));
   }
 
+  /// The titles of the replica's host disks, which lead to the files of this host and not to those of the source.
+  std::vector<std::string> omitted_disks(const std::string& key) const {
+    const auto records = run_.context.records();
+    const auto spec = own_instance(records, key);
+    std::vector<std::string> out;
+    if (!spec) return out;
+    for (const auto& [name, disk] : uncovered_host_disks(spec->read([&](auto s) { return expand(records, s); })))
+      out.push_back(title_of_disk(name, disk));
+    return out;
+  }
+
   /// Returns whether it has failed over.
   bool finish(const std::string& key) {
     auto found = find_replica(run_.context.records(), run_.job, {table::instances, key});
@@ -198,15 +210,16 @@ private:
     bool is_stopped = stopped_.contains(key),
          starts = run_.is_dry && is_stopped ? sources_.at(key).runs() : state.status != "Stopped";
     auto time = to_rfc3339(state.updated_at / second_ns * second_ns);
-    run_.report(
-        {"Instance " + key, "fail over", state.source_id,
-         (is_stopped ? "with all data of the source" : "with the data of " + time) + (starts ? ", and start it" : "")},
-        done);
+    const auto omitted = omitted_disks(key);
+    auto detail = is_stopped ? "with all data of the source" : "with the data of " + time;
+    if (!omitted.empty()) detail += " except " + joined(omitted, ", ");
+    run_.report({"Instance " + key, "fail over", state.source_id, detail + (starts ? ", and start it" : "")}, done);
     if (!done || run_.is_dry) return false;
     results_.push_back({{"project", instance_at(key).project},
                         {"name", instance_at(key).name},
                         {"source_stopped", is_stopped},
                         {"source_protected", is_stopped && stopped_[key]},
+                        {"omitted_disks", omitted},
                         {"data_from", time}});
     return true;
   }

@@ -5,6 +5,7 @@
 #include "actors/config/volume_content.hpp"
 #include "actors/instances/inherited_ids.hpp"
 #include "actors/instances/instance_copy.hpp"
+#include "actors/jobs/backup_status.hpp"
 #include "actors/jobs/job_selection.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/instance_admission.hpp"
@@ -156,6 +157,11 @@ outcome<void> replicator::replicate(const source_instance& of, const std::string
   if (!has_views && of.runs() && status != stopped_by_failover)
     run_.report({"Instance " + key, "warning", state.source_id,
                  "It runs on LXD or an older release, so its replica and volumes may not be from one instant"});
+  for (const auto& [name, disk] :
+       uncovered_host_disks({of.shown.value("expanded_config", config_map{}), of.expanded_devices()}))
+    run_.report({"Instance " + key, "warning", state.source_id,
+                 "The replica lacks " + title_of_disk(name, disk) + ". Move that data to a custom volume, or add " +
+                     guest_path_of_disk(name, disk) + " to backups.exclude"});
   auto done = pull_all(of, state, from);
   source_.close_view(of.url(), from);
   return done;

@@ -1,11 +1,14 @@
 #include "cli/base/interrupt.hpp"
 #include "cli/instances/runs.hpp"
 #include "cli/instances/wishes.hpp"
+#include "cli/list/text.hpp"
 #include "cli/remote/configuration.hpp"
 #include "cli/tasks/migration.hpp"
 #include "cli/tasks/task.hpp"
 #include "messages/config_map.hpp"
 #include "messages/try.hpp"
+
+#include <iostream>
 
 namespace troupe {
 
@@ -124,6 +127,14 @@ outcome<void> require_named_volumes(const json& instance, const json& changes) {
   return {};
 }
 
+void note_host_disks(const json& instance) {
+  for (const auto devices = instance.value("expanded_devices", device_map{}); const auto& [name, disk] : devices)
+    if (get(disk, "type") == "disk" && get(disk, "source").starts_with('/') && !is_true(get(disk, "readonly")))
+      std::cerr << printable("Note: The files in " + disk.at("source") + " (disk " + name +
+                             ") stay on the source server")
+                << '\n';
+}
+
 // The server keeps the configuration of a copy that it refreshes.
 outcome<void> change_refreshed(const invocation& call, const interrupt& stop, const copy_plan& plan) {
   auto is_given = [&](const char* option) { return call.flag(option) || !call.all(option).empty(); };
@@ -153,6 +164,7 @@ outcome<void> copy(const invocation& call, const interrupt& stop, const copy_pla
   if (call.flag("--refresh"))
     return fail(fault::unsupported, "--refresh is supported only between pools and projects of one server; use lxc");
   TRY(require_named_volumes(instance, body));
+  note_host_disks(instance);
   auto whole = whole_of(instance, moves);
   whole.merge_patch(body);
   options["instance_only"] = instance_only;

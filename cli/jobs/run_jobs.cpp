@@ -138,8 +138,10 @@ outcome<void> run_job_failover(const invocation& call) {
   print_job_items(begun, call.flag("--dry-run"), call.flag("--dry-run") ? "" : "fail over");
   for (const auto& one : begun.operation().value("/metadata/failed_over"_json_pointer, json::array())) {
     std::cout << text_of(one, "project") << '/' << text_of(one, "name") << ": ";
+    const auto omitted = listed(one, "omitted_disks", ", ");
+    if (!omitted.empty()) std::cout << "lacks the source's data in " << printable(omitted) << "; ";
     if (one.value("source_stopped", false))
-      std::cout << "stopped on the source; no data was lost"
+      std::cout << "stopped on the source; " << (omitted.empty() ? "no data was lost" : "copy those files from there")
                 << (one.value("source_protected", true)
                         ? "\n"
                         : ". The source cannot refuse a start, so do not start it there\n");

@@ -343,6 +343,17 @@ class Replication(Pair):
         self.assertIn("is not a replica of this job", self.replicate(check=False).stderr)
         self.assertEqual(self.read(name), "the standby's own")
 
+    def test_a_run_and_a_failover_name_a_host_directory(self):
+        name, title = self.stopped("db"), f"{self.near.home} (disk data)"
+        self.near.troupe("config", "device", "add", name, "data", "disk", f"source={self.near.home}", "path=/data")
+        self.job("db-*")
+        ran = self.replicate()
+        self.assertIn(f"The replica lacks {title}", ran.stdout + ran.stderr)
+        self.assertIn(f"except {title}", self.fail_over("--dry-run"))
+        said = self.fail_over()
+        self.assertIn(f"lacks the source's data in {title}", said)
+        self.assertNotIn("no data was lost", said)
+
     def test_a_planned_failover_loses_nothing(self):
         for daemon in self.daemons:
             self.addCleanup(daemon.lxc, "storage", "volume", "delete", "default", "data", check=False)
