@@ -211,8 +211,6 @@ outcome<batch> plan_member_removal(const snapshot& records, const header& head, 
   change_member(out, *member, [](schema::MemberSpec::Builder m) { m.setState(member_state::LEAVING); });
   out.writes.push_back({table::reports, not_leaving(member->location()).key, "true"});
   forget_backups_left_on(out, records, member->id);
-  if (!force && member->record.read([](auto m) { return view(m.getVersion()) == release_version(); }))
-    out.writes.push_back(leaves_without_secrets(member->fingerprint));
   if (!force || things_at(records, member->location()).empty()) return out;
   if (!member->online || is_shut_out(records, member->fingerprint)) TRY(check_survivors_have_moved(records, *member));
   if (is_shut_out(records, member->fingerprint)) {

@@ -32,7 +32,6 @@ constexpr table tables_left_behind[] = {table::config,     table::sinks,       t
                                         table::identities, table::auth_groups, table::identity_provider_groups};
 
 std::string shut_out_key(const std::string& fingerprint) { return "shut out/" + fingerprint; }
-std::string secrets_erased_key(const std::string& fingerprint) { return "secrets erased/" + fingerprint; }
 
 // Such an operation was planned for a server without a cluster.
 outcome<void> check_at_rest(const snapshot& records, std::initializer_list<std::string_view> kinds) {
@@ -275,17 +274,8 @@ bool is_shut_out(const snapshot& records, const std::string& fingerprint) {
   return records.get(table::cluster_facts, shut_out_key(fingerprint)).has_value();
 }
 
-write leaves_without_secrets(const std::string& fingerprint) {
-  return {table::cluster_facts, secrets_erased_key(fingerprint), ""};
-}
-
-size_t members_removed_with_secrets(const snapshot& records) {
-  auto prefix = shut_out_key("");
-  auto removed = keys_of(records, table::cluster_facts, prefix);
-  std::erase_if(removed, [&](const std::string& key) {
-    return records.get(table::cluster_facts, secrets_erased_key(key.substr(prefix.size()))).has_value();
-  });
-  return removed.size();
+size_t removed_members(const snapshot& records) {
+  return keys_of(records, table::cluster_facts, shut_out_key("")).size();
 }
 
 message<schema::Peers> known_peers(const services& with) {

@@ -37,10 +37,8 @@ void erase_with_parts(batch& into, const snapshot& records, const record_key& th
 /// The server that shows that certificate is no member for the others, and is told so when it asks.
 write shut_out(const std::string& fingerprint);
 bool is_shut_out(const snapshot& records, const std::string& fingerprint);
-/// Notes that this server leaves in good order, with a release that then erases the cluster's secrets.
-write leaves_without_secrets(const std::string& fingerprint);
-/// How many servers have been shut out without that note.
-size_t members_removed_with_secrets(const snapshot& records);
+/// How many servers have been shut out.
+size_t removed_members(const snapshot& records);
 
 /// The members as the tables say them, or as another member has, if that is newer.
 message<schema::Peers> known_peers(const services& with);

@@ -65,14 +65,15 @@ void add_pause(batch& into, const snapshot& records, const header& head, job_rec
   into.events.push_back(lifecycle_event(head, kind, job.name, kind + "-updated", job.url()));
 }
 
-// In table::counters: `members_removed_with_secrets` when the password was set.
+// In table::counters: `removed_members` when the password was set.
 std::string password_age_key(const resource_kind& kind, const std::string& job) {
   return job_state_prefix(kind, job) + "removals";
 }
 
+// A member that erases its records when it leaves still has their bytes in its files.
 bool has_exposed_password(const snapshot& records, const job_record& job) {
   auto before = records.get(table::counters, password_age_key(*job.kind, job.name)).value_or("");
-  return job.is_backup() && members_removed_with_secrets(records) > parse_number<size_t>(before).value_or(0);
+  return job.is_backup() && removed_members(records) > parse_number<size_t>(before).value_or(0);
 }
 
 void resolve_other_warnings(const services& with, const snapshot& records, const warning_kind& kind,
@@ -127,7 +128,7 @@ outcome<void> pause_inherited_jobs(job_context& context) {
 }
 
 write put_fresh_password(const snapshot& records, const resource_kind& kind, const std::string& job) {
-  return {table::counters, password_age_key(kind, job), std::to_string(members_removed_with_secrets(records))};
+  return {table::counters, password_age_key(kind, job), std::to_string(removed_members(records))};
 }
 
 void review_former_members(const services& with, const snapshot& records, std::set<std::string>& warned) {
@@ -137,10 +138,10 @@ void review_former_members(const services& with, const snapshot& records, std::s
     if (!has_exposed_password(records, job) || !is_first_online_member(records)) continue;
     exposed.insert(job.url());
     if (!warned.contains(job.url()))
-      raise_warning(with, password_exposed, "", job.url(),
-                    "A member that was removed by force or by an older release may still have the password and run "
-                    "the job. Run troupe backup-job change-password " +
-                        job.name + ", and replace the repository's other credentials");
+      raise_warning(
+          with, password_exposed, "", job.url(),
+          "A server that has left the cluster may still have the password. Run troupe backup-job change-password " +
+              job.name + ", and replace the repository's other credentials");
   }
   resolve_other_warnings(with, records, inherited_job_paused, paused);
   resolve_other_warnings(with, records, password_exposed, exposed);

@@ -89,13 +89,15 @@ class Removal(ClusterTest):
         self.cluster.heal()
         lost.start()
         job.command("change-password", stdin="fresh")
+        eventually(lambda: exposed not in open_warnings(first), "the end of the advice")
         first.troupe("cluster", "remove", "m2")
         for former in (leaving, lost):
             eventually(lambda: not former.get("/1.0/cluster")["enabled"], "its departure")
             self.assertEqual(former.get("/1.0/backup-jobs"), [])
         again = BackupJob(leaving, "all", {**first.get(job.url)["config"], "password": "fresh", "keep.last": "1"})
         self.assertIn("omits 2 backups of another server", again.command("prune").stderr)
-        self.assertEqual(([one["id"] for one in job.backups()], exposed in open_warnings(first)), (stored, False))
+        self.assertEqual([one["id"] for one in job.backups()], stored)
+        eventually(lambda: exposed in open_warnings(first), "the advice after an orderly removal")
 
 
 class Recovery(ClusterTest):
