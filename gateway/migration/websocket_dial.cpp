@@ -70,7 +70,8 @@ outcome<unique_fd> connect_to(const remote_operation& where, std::chrono::steady
   }
   if (has_allowed_address) return tl::unexpected{unreachable(where)};
   return fail(fault::forbidden, "The server " + authority_of(where) +
-                                    " does not have a public address; use --mode=relay, or have it listed in the "
+                                    " does not have a public address; let it connect instead (--mode=push or "
+                                    "--mode=pull), or have it listed in the "
                                     "project's restricted.images.servers");
 }
 
