@@ -1,3 +1,4 @@
+#include "net/guest_links.hpp"
 #include "net/links.hpp"
 #include "net/nic.hpp"
 #include "net/nic_rules.hpp"
@@ -163,6 +164,7 @@ TEST_CASE("a card's routes leave those of the host alone") {
   nic_link card;
   card.parent = "trnicb6";
   card.host_name = "trnicv7";
+  REQUIRE(protect_host_from(card));
   REQUIRE(settle_nic(card));
   CHECK(shown({"ip", "-6", "address", "show", "dev", "trnicv7"}).empty()); // a port needs none
   auto before = shown({"ip", "route"}), before6 = shown({"ip", "-6", "route"});
