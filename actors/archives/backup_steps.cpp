@@ -85,7 +85,9 @@ outcome<void> limit_imported(storage_driver& driver, const step_act& act, const 
   if (act.arg("size").empty()) return {};
   auto bytes = TRY(parse_size(act.arg("size")));
   auto used = volume.kind == "virtual-machines" ? outcome<uint64_t>{0} : driver.usage(volume);
-  if (used && *used > bytes) return fail(fault::too_large, "The backup does not fit into the root disk's size");
+  if (used && *used > bytes)
+    return fail(fault::too_large, "The backup does not fit into the root disk's size; `troupe backup restore` takes a "
+                                  "larger one with --device DEVICE,size=SIZE");
   auto limited = driver.limit_volume(volume, bytes);
   return !limited && limited.error().code == fault::invalid && act.arg("at_least") == "true" ? outcome<void>{}
                                                                                              : limited;

@@ -29,7 +29,9 @@ outcome<void> limit_imported_volume(storage_driver& driver, const volume_id& vol
   if (size.empty()) return {};
   auto bytes = TRY(parse_size(size));
   auto used = volume.kind == "disks" ? outcome<uint64_t>{0} : driver.usage(volume);
-  if (used && *used > bytes) return fail(fault::too_large, "The backup does not fit into the volume's size");
+  if (used && *used > bytes)
+    return fail(fault::too_large, "The backup does not fit into the volume's size; `troupe backup restore` takes a "
+                                  "larger one with --config size=SIZE");
   auto done = driver.limit_volume(volume, bytes);
   if (!done && done.error().code == fault::invalid && volume.kind == "disks")
     return fail(fault::invalid, "The disk in the backup is larger than the size in its index");
