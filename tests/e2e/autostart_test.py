@@ -73,7 +73,8 @@ class AutostartTest(DaemonTest):
         history = [(one["metadata"]["action"], one["metadata"]["source"].split("?")[0].rpartition("/")[2]) for one in history]
         stopped = [name for action, name in history if action in ("instance-shutdown", "instance-stopped") and name in (router, first, second, last)]
         self.assertEqual(stopped, [router, first, second, last])
-        self.assertEqual([name for action, name in history if action == "instance-started"][-4], router)
+        started = [name for action, name in history if action == "instance-started" and name in (router, first, second, other, last)]
+        self.assertEqual(started[5], router)  # the first one after the five launches
         for name in (router, last):
             self.daemon.delete(name)
 

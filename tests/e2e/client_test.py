@@ -194,12 +194,12 @@ class Inside:
         self.assertEqual(self.here("exec", "-n", self.c, "--", "cat", stdin="x").stdout, "")
 
     def test_a_command_outlives_its_outputs(self):
-        script = "exec >/root/dump 2>&1 {}; sleep 0.5; cat; echo end; exit 7"
+        script = "exec >/dump 2>&1 {}; sleep 0.5; cat; echo end; exit 7"
         for client, prefix, options, closed, dumped in ((self.here, "", (), "", "inend\n"), (self.there, "office:", (), "", "inend\n"),
                                                         (self.here, "", ("-t",), "</dev/null", "end\n")):
             with self.subTest(prefix=prefix, options=options):
                 ended = client("exec", prefix + self.c, *options, "--", "sh", "-c", script.format(closed), stdin="in", check=False)
-                self.assertEqual((ended.returncode, self.here("exec", self.c, "cat", "/root/dump").stdout), (7, dumped))
+                self.assertEqual((ended.returncode, self.here("exec", self.c, "cat", "/dump").stdout), (7, dumped))
 
     def test_an_output_that_cannot_be_written_is_an_error(self):
         with open("/dev/full", "w") as full:
