@@ -227,7 +227,7 @@ class OnBtrfs(Sized, DaemonTest):
                       ("storage", "volume", "set", "default", "data", "size=4MiB")):
             self.refuses(troupe, *words, saying="more than its size")
         troupe("delete", "--trash", name)
-        self.refuses(troupe, "trash", "restore", name, "--device", "root,size=4MiB", saying="more than its size")
+        self.refuses(troupe, "trash", "restore", name, *(f"--device=root,{key}" for key in ("type=disk", "path=/", "pool=default", "size=4MiB")), saying="more than its size")
         troupe("trash", "restore", name)
         self.assertEqual(self.daemon.get(f"/1.0/projects/{project}/state")["resources"]["disk"]["Usage"], 40 << 20)
         troupe("storage", "volume", "file", "push", data, "default", "data/more")  # the former limit is back

@@ -51,7 +51,7 @@ class Trash(Api, HttpsTest):
         self.daemon.lxc("delete", name)
         self.assertIn("Several entries", self.error_of("trash", "restore", name))
         self.assertIn("not answered", self.error_of("trash", "empty"))
-        self.assertIn("not in the trash", self.error_of("trash", "empty", "", "--yes"))
+        self.assertIn("is empty", self.error_of("trash", "empty", "", "--yes"))
         back = self.fresh("back")
         self.daemon.troupe("trash", "restore", self.entries()[0]["id"][-8:], back)
         self.assertEqual(self.daemon.request("GET", f"{INSTANCES}/{back}/backups/b/export"), backup)
