@@ -74,8 +74,14 @@ outcome<cache_ptr> dump_addresses(nl_sock* socket) {
   return dump("addresses", [&](nl_cache** out) { return rtnl_addr_alloc_cache(socket, out); });
 }
 
-outcome<cache_ptr> dump_routes(nl_sock* socket) {
-  return dump("routes", [&](nl_cache** out) { return rtnl_route_alloc_cache(socket, AF_UNSPEC, 0, out); });
+// libnl's cache keeps only one of the routes with the same destination and metric, whatever their interfaces.
+outcome<std::vector<route_ptr>> dump_routes(nl_sock* socket) {
+  std::vector<route_ptr> out;
+  int rc = request{RTM_GETROUTE, NLM_F_DUMP, rtmsg{}}.send(socket, [&](nlmsghdr* message) {
+    if (rtnl_route* route = nullptr; rtnl_route_parse(message, &route) >= 0) out.emplace_back(route);
+  });
+  if (rc < 0) return fail_nl(rc, "Cannot list routes");
+  return out;
 }
 
 outcome<link_ptr> find_link(nl_sock* socket, const std::string& name) {

@@ -12,10 +12,12 @@
 #include <netlink/netlink.h>
 #include <netlink/route/addr.h>
 #include <netlink/route/link.h>
+#include <netlink/route/route.h>
 #include <netlink/socket.h>
 #include <optional>
 #include <string>
 #include <sys/types.h>
+#include <vector>
 
 namespace troupe::netlink {
 
@@ -30,6 +32,7 @@ using socket_ptr = std::unique_ptr<nl_sock, freed_by<nl_socket_free>>;
 using cache_ptr = std::unique_ptr<nl_cache, freed_by<nl_cache_free>>;
 using link_ptr = std::unique_ptr<rtnl_link, freed_by<rtnl_link_put>>;
 using addr_ptr = std::unique_ptr<rtnl_addr, freed_by<rtnl_addr_put>>;
+using route_ptr = std::unique_ptr<rtnl_route, freed_by<rtnl_route_put>>;
 using nl_addr_ptr = std::unique_ptr<nl_addr, freed_by<nl_addr_put>>;
 
 /// A libnl error (negative), as text: "Cannot do X: Object not found".
@@ -46,7 +49,7 @@ outcome<socket_ptr> open_route_socket_of(pid_t leader);
 /// All links; all addresses; all routes.
 outcome<cache_ptr> dump_links(nl_sock* socket);
 outcome<cache_ptr> dump_addresses(nl_sock* socket);
-outcome<cache_ptr> dump_routes(nl_sock* socket);
+outcome<std::vector<route_ptr>> dump_routes(nl_sock* socket);
 /// The link of that name; null: there is none.
 outcome<link_ptr> find_link(nl_sock* socket, const std::string& name);
 /// The same, but a missing link is `not_found`.
@@ -118,6 +121,10 @@ template <class T, class Use>
 void for_each(const cache_ptr& cache, Use&& use) {
   for (auto* object = nl_cache_get_first(cache.get()); object != nullptr; object = nl_cache_get_next(object))
     use(reinterpret_cast<T*>(object));
+}
+template <class T, class Use>
+void for_each(const std::vector<route_ptr>& routes, Use&& use) {
+  for (const auto& route : routes) use(route.get());
 }
 
 } // namespace troupe::netlink

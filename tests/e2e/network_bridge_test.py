@@ -108,6 +108,8 @@ class BridgeTest(NetworkTest):
         self.assertEqual(set(self.host.run("sysctl", "--values", *redirects).stdout.split()), {"0"})
 
         self.daemon.stop()
+        self.host.ip("route add ::/0 via fe80::1 dev eth0 metric 1024")  # with the destination and metric of the guest's
+        self.addCleanup(self.host.ip, "route delete ::/0 via fe80::1 dev eth0 metric 1024")
         self.host.run("sysctl", *(f"net.ipv6.conf.{link}.accept_ra=2" for link in ("torouted", "top2p")))  # as an earlier release left them
         advertise_on_all()
         eventually(taken, "the guest's routes")
@@ -115,7 +117,7 @@ class BridgeTest(NetworkTest):
         eventually(lambda: not taken(), "their removal")
         advertise_on_all()
         self.assertEqual(taken(), [])
-        for own in ("fd99::2 dev torouted", "fd98::/64 dev top2p", "fe80::/64 dev top2p"):
+        for own in ("fd99::2 dev torouted", "fd98::/64 dev top2p", "fe80::/64 dev top2p", "default via fe80::1 dev eth0"):
             self.assertIn(own, self.host.run("ip", "-6", "route").stdout)
 
     def test_external_routes_of_a_nic(self):
