@@ -43,11 +43,9 @@ std::string copied_settings(const examined_instance& instance) {
   return out;
 }
 
-/// The variables and the mounts, which a renamed service keeps. Two stacks of one image differ in them.
-std::string renamed_settings(const examined_instance& instance) {
+/// The host directories that it writes to. A renamed service keeps them all, also if its settings change.
+std::string written_directories(const examined_instance& instance) {
   std::string out;
-  for (const auto& [key, value] : instance.config.items())
-    if (key.starts_with("environment.")) out += '\n' + key + '=' + text_of(instance.config, key);
   for (const auto& device : instance.devices)
     if (!is_true(text_of(device, "readonly"))) out += host_directory_of(device);
   return out;
@@ -62,10 +60,10 @@ std::map<std::string, std::set<std::string>> rival_writers(const examined_server
       auto data = runs_application(instance) ? written_data_of(instance, device) : "";
       if (data.empty()) continue;
       by_settings[{data, copied_settings(instance)}].insert(key);
-      const auto settings = renamed_settings(instance);
-      by_dns_name[{data, key + settings}].insert(key);
+      const auto directories = written_directories(instance);
+      by_dns_name[{data, key + directories}].insert(key);
       for (const auto& alias : dns_aliases_of(instance))
-        by_dns_name[{data, instance.project + '/' + alias + settings}].insert(key);
+        by_dns_name[{data, instance.project + '/' + alias + directories}].insert(key);
     }
   auto may_be_copy = [&](const std::string& key) { return dns_aliases_of(server.instances.at(key)).empty(); };
   std::map<std::string, std::set<std::string>> out;
