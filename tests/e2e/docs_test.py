@@ -29,7 +29,7 @@ BEFORE = {
     "docs/how-to/network-acls.md": ["lxc init busybox db", "lxc network acl create postgres"],
     "docs/how-to/port-forwarding.md": ["lxc launch busybox c1"],
     "docs/how-to/troubleshooting.md": ["lxc launch busybox c1"],
-    "docs/reference/client.md": ["echo 'description: A tenant' >tenant.yaml", "lxc profile create web"],
+    "docs/reference/client.md": ["echo 'description: Staging' >staging.yaml", "lxc profile create web"],
     "docs/reference/bus.md": ["lxc init busybox c1"],
     "docs/reference/events.md": ["lxc init busybox c1"],
     "docs/how-to/air-gapped.md": ["lxc query -X PATCH -d '{\"public\":true}' /1.0/images/$(lxc image list busybox -f csv -c F)"],
