@@ -23,7 +23,7 @@ struct zfs_snapshot_id {
   uint64_t txg = 0;
   std::string guid;
 
-  friend std::strong_ordering operator<=>(const zfs_snapshot_id&, const zfs_snapshot_id&) = default;
+  auto operator<=>(const zfs_snapshot_id&) const = default; // NOLINT(modernize-use-nullptr): the compiler writes the 0
 };
 
 struct zfs_snapshot_facts {
