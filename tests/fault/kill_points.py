@@ -67,7 +67,9 @@ class KillPoints:
         back = [f"{kind}/undoing", *(f"{step}/undone" for step in reversed(before)), f"{kind}/ended"]
         found = [(f"{p}=kill", [], False) for p in forth] + [(f"{p}=kill", [], True) for p in done]
         if not set(before) <= seen:
-            found += [(f"{before[-1]}/acted=fail,{p}=kill", [], False) for p in back]
+            # A fault point names the first step of its kind, so it cannot reach a last step that is repeated.
+            after_all_steps = f"{kind}/committing" if before[-1] in before[:-1] else f"{before[-1]}/acted"
+            found += [(f"{after_all_steps}=fail,{p}=kill", [], False) for p in back]
             found += [(f"{kind}/committing=fail,{p}=kill", [], False) for p in back[:2]]  # after these, all goes as above
         if before:  # killed again and again while it undoes what the first kill left
             found.append((f"{forth[-1]}=kill", back, False))
