@@ -20,7 +20,8 @@ from troupe_e2e import eventually, run
 BOOT_SECONDS, COMMAND_SECONDS = 400, 600
 MEMORY = "memory"  # the file of a saved state
 CPU = "max,la57=off,erms=off,fsrm=off"  # five-level paging and string instructions are slow to emulate; Linux hangs with fsrm but no erms
-KERNEL_OPTIONS = "root=/dev/vda rw mitigations=off init_on_alloc=0 quiet loglevel=4 random.trust_cpu=on cryptomgr.notests tsc=reliable no_timer_check systemd.default_timeout_start_sec=900"
+# With random addresses QEMU translates a program's code again at each start, which then takes half as long again.
+KERNEL_OPTIONS = "root=/dev/vda rw norandmaps mitigations=off init_on_alloc=0 quiet loglevel=4 random.trust_cpu=on cryptomgr.notests tsc=reliable no_timer_check systemd.default_timeout_start_sec=900"
 
 
 @dataclasses.dataclass
