@@ -8,6 +8,8 @@ import subprocess
 from troupe_e2e import run
 
 READY_SECONDS = 90
+# At its start LXD downloads a list of instance types. This keeps the request on loopback, for which it uses no proxy.
+NO_DOWNLOADS = {"HTTPS_PROXY": "http://127.0.0.1:1"}
 # The names of a zpool and a volume group are global, and Troupe's pool "default" has that name.
 POOL_CONFIGS = {"dir": "{}", "btrfs": "{size: 2GiB}", "zfs": "{size: 2GiB, zfs.pool_name: lxd}",
                 "lvm": "{size: 2GiB, lvm.vg_name: lxd, volume.size: 256MiB}"}
@@ -37,7 +39,8 @@ class Lxd:
         self.start()
 
     def start(self):
-        self.process = subprocess.Popen([*self.launcher, shutil.which(self.program), "--group", "root", "--logfile", self.log], env=self.env, stdin=subprocess.DEVNULL,
+        env = self.env if self.launcher else self.env | NO_DOWNLOADS  # a launcher enters a network without a route out
+        self.process = subprocess.Popen([*self.launcher, shutil.which(self.program), "--group", "root", "--logfile", self.log], env=env, stdin=subprocess.DEVNULL,
                                         stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, start_new_session=True)
         return self
 
