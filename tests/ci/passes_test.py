@@ -76,6 +76,18 @@ class PassesTest(RunnerCase):
             self.assertEqual(self.due(), due, path)
             self.write({path: ""})
 
+    def test_a_suite_does_not_cover_what_only_other_cases_of_its_script_use(self):
+        methods = "".join(f'    def test_{name}(self):\n        ran()\n\n        run_inside("host/{name}_cases.py")\n\n' for name in ("thin", "thick"))
+        self.write({"tests/host/disk_test.py": f'class Host:\n{methods}\nprint("ran")\n', "tests/host/thin_cases.py": "", "tests/host/thick_cases.py": ""})
+        with (self.build / "CTestTestfile.cmake").open("a") as out:
+            for name, case in (("thin", "Host.test_thin"), ("both", "Host")):
+                out.write(f"add_test({name} {sys.executable} -B {self.root}/tests/host/disk_test.py --verbose {case})\n")
+        self.run_due()
+        for path, due in (("tests/host/thin_cases.py", ["both", "thin"]), ("tests/host/thick_cases.py", ["both"])):
+            self.write({path: "# changed"})
+            self.assertEqual(self.due(), due, path)
+            self.write({path: ""})
+
     def test_other_cases_make_a_suite_due(self):
         self.run_due()
         declarations = self.build / "CTestTestfile.cmake"

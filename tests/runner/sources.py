@@ -48,7 +48,7 @@ class Sources:
         if "/tests/support/deadline.py" in words:  # another time limit does not outdate a pass
             del words[words.index("/tests/support/deadline.py") + 1]
         script = script_and_cases(suite)
-        covered = suite.covers + (files_used_by(script[0]) if script else ())
+        covered = suite.covers + (files_used_by(*script) if script else ())
         return digest((words, [entry for entry in self.hashes.items() if entry[0].startswith(covered)]))
 
 
