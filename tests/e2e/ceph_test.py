@@ -1,5 +1,6 @@
 """The driver ceph on one server, against a real Ceph."""
 
+import contextlib
 import json
 import pathlib
 import signal
@@ -221,7 +222,9 @@ class Pools(CephTest, Api):
         total = lambda: (self.daemon.request("GET", f"{POOL}/resources")[1]["metadata"] or {}).get("space", {}).get("total", 0)
         eventually(lambda: 6 << 30 < total() <= 8 << 30, "the statistics", 600)
 
-    def test_the_trash_stays_while_the_osds_are_out(self):
+    @contextlib.contextmanager
+    def assert_trash_is_kept(self):
+        """Yields a function that waits until the pool has no capacity, and the trash has seen that."""
         self.start_manager()
         trashed = self.volume()
         self.daemon.troupe("storage", "volume", "file", "push", "-", "default", f"{trashed}/note", stdin="kept")
@@ -229,15 +232,33 @@ class Pools(CephTest, Api):
         space = lambda: self.daemon.request("GET", f"{POOL}/resources")[1]
         eventually(lambda: (space()["metadata"] or {}).get("space", {}).get("used"), "its data in the statistics", 600)
         eventually(lambda: not ceph.catalog(self.osd_pool, "map/"), "the end of its mapping")
-        ceph.command("osd", "out", "0")
-        try:
+
+        def await_no_capacity():
             eventually(lambda: "its OSDs may be out" in space()["error"], "the refusal to call it full")
             time.sleep(5)  # the trash checks the space every two seconds
-        finally:
-            ceph.command("osd", "in", "0")
+
+        yield await_no_capacity
         eventually(lambda: not space()["error"], "its capacity")
         eventually(lambda: self.daemon.troupe("trash", "restore", trashed, check=False).returncode == 0, "the restore")
         self.assertEqual(self.daemon.troupe("storage", "volume", "file", "pull", "default", f"{trashed}/note", "-").stdout, "kept")
+
+    def test_the_trash_stays_while_the_osds_are_out(self):
+        with self.assert_trash_is_kept() as await_no_capacity, contextlib.ExitStack() as undo:
+            ceph.command("osd", "out", "0")
+            undo.callback(ceph.command, "osd", "in", "0")
+            await_no_capacity()
+
+    def test_the_trash_stays_while_the_pool_has_no_osds_and_another_osd_is_nearly_full(self):
+        rule = ceph.command("osd", "pool", "get", self.osd_pool, "crush_rule")["crush_rule"]
+        ceph.command("osd", "crush", "add-bucket", "empty", "root")
+        ceph.command("osd", "crush", "rule", "create-replicated", "nowhere", "empty", "osd")
+        with self.assert_trash_is_kept() as await_no_capacity, contextlib.ExitStack() as undo:
+            ceph.command("osd", "pool", "set", self.osd_pool, "crush_rule", "nowhere")
+            undo.callback(ceph.command, "osd", "pool", "set", self.osd_pool, "crush_rule", rule)
+            ceph.command("osd", "set-nearfull-ratio", "0.0001")
+            undo.callback(ceph.command, "osd", "set-nearfull-ratio", "0.85")
+            eventually(lambda: "OSD_NEARFULL" in ceph.command("health")["checks"], "Ceph's warning")
+            await_no_capacity()
 
     def test_an_existing_osd_pool_keeps_what_others_have_in_it(self):
         self.existing("theirs")

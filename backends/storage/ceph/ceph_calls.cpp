@@ -27,6 +27,16 @@ bool has_lost_connection(const nlohmann::json& answer) {
   return number == ENOTCONN || number == ETIMEDOUT || number == ESHUTDOWN || number == ENXIO;
 }
 
+// Ceph sets these flags for a pool at its quota, and for one that has a full or nearly full OSD among its own.
+bool is_flagged_full(const nlohmann::json& pools, const std::string& osd_pool) {
+  for (const auto& pool : pools) {
+    if (pool.value("pool_name", "") != osd_pool) continue;
+    for (const auto& flag : words_of(pool.value("flags_names", "")))
+      if (flag == "full" || flag == "backfillfull" || flag == "nearfull") return true;
+  }
+  return false;
+}
+
 } // namespace
 
 ceph_calls::ceph_calls(pool_place place, const config_map& config)
@@ -142,10 +152,8 @@ outcome<pool_space> ceph_calls::reported_space_of(const std::string& osd_pool) {
 outcome<pool_space> ceph_calls::space_of(const std::string& osd_pool) {
   const auto space = TRY(reported_space_of(osd_pool));
   if (space.used == 0 || space.used < space.total) return space;
-  const auto health = TRY(query({{"prefix", "health"}}, "Cannot get the health of Ceph"));
-  const auto checks = health.value("checks", nlohmann::json::object());
-  for (const auto* check : {"OSD_FULL", "OSD_BACKFILLFULL", "OSD_NEARFULL", "POOL_FULL"})
-    if (checks.contains(check)) return space;
+  const auto pools = TRY(query({{"prefix", "osd pool ls"}, {"detail", "detail"}}, "Cannot list the OSD pools"));
+  if (is_flagged_full(pools, osd_pool)) return space;
   return fail(fault::backend_failed,
               "Ceph reports no capacity for the OSD pool " + osd_pool + "; its OSDs may be out, see ceph osd df");
 }

@@ -52,7 +52,7 @@ public:
   outcome<void> create_osd_pool(const std::string& name, std::string_view groups, const std::string& replicas);
   /// As `ceph df` shows it. A pool whose OSDs are all out has no free space there, as a full one.
   outcome<pool_space> reported_space_of(const std::string& osd_pool);
-  /// Fails for a pool with data and no free space if Ceph is not full, so that nothing is deleted to make room.
+  /// Fails for a pool that has data and no free space but is not full, so that nothing is deleted to make room.
   outcome<pool_space> space_of(const std::string& osd_pool);
 
   /// Empty: there is no such key.
