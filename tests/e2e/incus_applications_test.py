@@ -1,4 +1,4 @@
-"""An application container of a real Incus arrives by import, by migration and by takeover."""
+"""An application container of a real Incus arrives by import, by migration and by takeover, and Incus' client launches one."""
 
 import os
 import unittest
@@ -7,7 +7,7 @@ import unittest.mock
 from identities import free_port
 from oci_registry import SERVE, RegistryTest, has_incus_with_oci
 from real_lxd import Incus
-from troupe_e2e import Daemon
+from troupe_e2e import Daemon, run
 
 
 @unittest.skipUnless(Incus.is_installed() and has_incus_with_oci(), "needs Incus 6.3 or later")
@@ -54,6 +54,19 @@ class FromIncus(RegistryTest):
         self.daemon.troupe("storage", "create", "other", "dir")
         for pool in ("default", "other"):
             self.await_output(self.launch(pool, "app", "-s", pool), "1000 b c /tmp")
+
+
+@unittest.skipUnless(has_incus_with_oci(), "needs the client of Incus 6.3 or later")
+class ClientOfIncus(RegistryTest):
+    def test_it_launches_an_image_of_a_registry(self):
+        self.registry.push("stock:1", script=f"echo for incus; {SERVE}")
+        env = {**self.daemon.env, **self.registry.env, "INCUS_SOCKET": str(self.daemon.dir / "unix.socket"), "INCUS_CONF": str(self.daemon.home / "incus")}
+        name = self.daemon.name("stock")
+        run("incus", "remote", "add", "registry", f"https://{self.registry.host}", "--protocol", "oci", env=env)
+        run("incus", "launch", "registry:stock:1", name, env=env)
+        self.await_output(name, "for incus")
+        self.assertIn("CONTAINER (APP)", run("incus", "list", name, env=env).stdout)
+        self.assertIn("for incus", run("incus", "console", "--show-log", name, env=env).stdout)
 
 
 if __name__ == "__main__":

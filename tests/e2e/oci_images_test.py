@@ -11,7 +11,7 @@ import unittest
 import urllib.parse
 
 from identities import Identity, free_port
-from oci_registry import ARCHITECTURE, PASSWORD, SERVE, USER, RegistryTest, hardlink, has_incus_with_oci, layer, symlink
+from oci_registry import ARCHITECTURE, PASSWORD, SERVE, USER, RegistryTest, hardlink, layer, symlink
 from troupe_e2e import run
 
 
@@ -153,17 +153,6 @@ class Images(RegistryTest):
         config = {"Entrypoint": ["/busybox", "sleep", "1000"], "User": "65532", "Healthcheck": {"Test": ["CMD", "/busybox", "true"]}}
         self.registry.put_manifest("bare", self.registry.upload("bare", [only], config))
         self.await_health(self.launch("bare", self.registry.image("bare")), "healthy")
-
-    @unittest.skipUnless(has_incus_with_oci(), "needs the client of Incus 6.3 or later")
-    def test_the_client_of_incus_launches_one(self):
-        self.registry.push("stock:1", script=f"echo for incus; {SERVE}")
-        env = {**self.daemon.env, **self.registry.env, "INCUS_SOCKET": str(self.daemon.dir / "unix.socket"), "INCUS_CONF": str(self.daemon.home / "incus")}
-        name = self.daemon.name("stock")
-        run("incus", "remote", "add", "registry", f"https://{self.registry.host}", "--protocol", "oci", env=env)
-        run("incus", "launch", "registry:stock:1", name, env=env)
-        self.await_output(name, "for incus")
-        self.assertIn("CONTAINER (APP)", run("incus", "list", name, env=env).stdout)
-        self.assertIn("for incus", run("incus", "console", "--show-log", name, env=env).stdout)
 
 
 if __name__ == "__main__":
