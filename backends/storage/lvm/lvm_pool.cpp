@@ -15,7 +15,6 @@
 namespace troupe {
 namespace {
 
-constexpr std::string_view pool_tag = "troupe.pool=";     // on what was created for the pool with that UUID
 constexpr std::string_view thin_tag = "troupe.thinpool="; // on the catalog
 constexpr unsigned data_low_percent = 80, metadata_low_percent = 75, full_percent = 98;
 
@@ -69,10 +68,6 @@ constexpr value_form lvm_size{"string", "a size", [](std::string_view v) { retur
 std::unique_ptr<storage_driver> make_lvm_driver(pool_place place, config_map config) {
   auto store = std::make_unique<lvm_store>(place, config);
   return std::make_unique<managed_driver>(lvm_traits, std::move(place), std::move(config), std::move(store));
-}
-
-std::string tag_of_pool(const config_map& config) {
-  return std::string{pool_tag} + std::string{get(config, "volatile.fs_uuid")};
 }
 
 std::string lvm_version() { return is_installed("lvm") && has_device_mapper() ? version_of_program("lvm") : ""; }
@@ -306,8 +301,12 @@ outcome<void> lvm_store::destroy(const config_map& config) {
 }
 
 outcome<void> lvm_store::grow(const config_map& config) {
+  auto loop = TRY(attach_loop(loop_file_of(place_)));
+  TRY(group_.refresh_disks());
+  if (std::ranges::count(group_.disks(), loop.path) == 0)
+    return fail(fault::wrong_state, "The volume group " + group_.name() + " is no longer in its loop file");
   TRY(grow_loop(loop_file_of(place_), TRY(parse_size(get(config, "size")))));
-  TRY(group_.change({"pvresize", TRY(attach_loop(loop_file_of(place_))).path}));
+  TRY(group_.change({"pvresize", loop.path}));
   auto facts = TRY(group_.facts());
   if (thin_pool().empty() || facts.free < facts.bytes / 10 + abilities().size_step) return {};
   auto more = (facts.free - facts.bytes / 10) >> 22 << 2;

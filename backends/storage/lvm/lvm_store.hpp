@@ -99,8 +99,6 @@ private:
 
 /// A size as an argument of LVM.
 std::string lvm_bytes(uint64_t bytes);
-/// The tag of what was created for the pool.
-std::string tag_of_pool(const config_map& config);
 /// The name of a part as LXD spells it; empty if LVM would refuse it in that group.
 std::string lvm_name_of(std::string_view group, const part_name& name, bool is_disk);
 /// `--stripes` and `--stripesize`, from the keys that start with `prefix`.

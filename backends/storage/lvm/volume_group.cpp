@@ -1,97 +1,38 @@
 #include "backends/storage/lvm/volume_group.hpp"
 
-#include "backends/host/program_versions.hpp"
+#include "backends/storage/lvm/lvm_program.hpp"
 #include "backends/storage/pool_disks.hpp"
 #include "backends/storage/root_disk.hpp"
-#include "backends/storage/run_program.hpp"
 #include "messages/config_key.hpp"
-#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
+#include <functional>
 
 namespace troupe {
 namespace {
-
-// Guests' disks are never scanned. The daemon enlarges thin pools itself, and an archive of each change would pile up.
-// A discard could undo the clearing of extents. A RAID volume must not be activated without a disk that is only hidden.
-std::string lvm_settings(const std::string& filter, bool is_degraded) {
-  return "devices{scan_lvs=0 issue_discards=0" + filter +
-         "} backup{archive=0} activation{monitoring=0 thin_pool_autoextend_threshold=100 error_when_full=0 "
-         "activation_mode=\"" +
-         (is_degraded ? "degraded" : "complete") + "\"}";
-}
-
-// It lacks --devices, --devicesfile and --setautoactivation.
-bool is_old_lvm() { return is_older(version_of_program("lvm"), "2.03.12"); }
-
-std::string filter_of(const std::vector<std::string>& disks) {
-  std::string out = " hints=\"none\" filter=[";
-  for (const auto& disk : disks) {
-    out += "\"a|^";
-    for (char c : disk)
-      out +=
-          std::string_view{".+*?(){}$"}.find(c) == std::string_view::npos ? std::string{c} : std::string{'[', c, ']'};
-    out += "$|\",";
-  }
-  return out + "\"r|.*|\"]";
-}
-
-// All other commands refuse to write the metadata of a partial group. These would mark the unseen disks as missing.
-bool may_write_partial_group(const std::vector<std::string>& words) {
-  auto only_activates = [](auto& word) { return word == "--activate" || word == "--refresh"; };
-  return has_word("lvremove lvchange vgremove vgchange", words.front()) && std::ranges::none_of(words, only_activates);
-}
-
-// Without `disks`, all disks of the host. Notices would be printed in the middle of a report.
-outcome<std::string> run_lvm(std::vector<std::string> words, const std::vector<std::string>& disks, int lock = -1,
-                             bool is_degraded = false) {
-  auto settings = lvm_settings(is_old_lvm() && !disks.empty() ? filter_of(disks) : "", is_degraded) +
-                  (may_write_partial_group(words) ? " log{silent=0}" : " log{silent=1}");
-  words.insert(words.begin() + 1, {"--config", settings});
-  if (!is_old_lvm())
-    words.insert(words.begin() + 1, {disks.empty() ? "--devicesfile" : "--devices", joined(disks, ",")});
-  words.insert(words.begin(), "lvm");
-  return run_program(std::move(words), {lock});
-}
-
-std::vector<std::string> report(const char* command, const char* fields, const std::string& of) {
-  std::vector<std::string> words{command, "--reportformat", "json", "--units", "b", "--nosuffix", "-o", fields};
-  if (!of.empty()) words.push_back(of);
-  return words;
-}
-
-outcome<std::vector<config_map>> rows_of(const outcome<std::string>& printed, const char* kind) try {
-  if (!printed) return tl::unexpected{printed.error()};
-  return parse_json(*printed).at("report").at(0).at(kind).get<std::vector<config_map>>();
-} catch (const nlohmann::json::exception& problem) {
-  return fail(fault::backend_failed, std::string{"The report of LVM cannot be parsed: "} + problem.what());
-}
 
 uint64_t number_at(const config_map& row, std::string_view field) {
   return parse_number<uint64_t>(get(row, field)).value_or(0);
 }
 
-constexpr const char* missing_disk = "[unknown]";
+bool is_on_zvol(const found_group& group) { return group.disks.front().starts_with("/dev/zd"); }
 
-/// The disks of the host's groups with that name, by the group's UUID. One that is only marked as missing is followed
-/// by `missing_disk`.
-outcome<std::map<std::string, std::vector<std::string>>> groups_named(const std::string& name) {
-  std::map<std::string, std::vector<std::string>> out;
-  for (auto all = TRY(rows_of(run_lvm(report("pvs", "pv_name,vg_name,vg_uuid,pv_missing", ""), {}), "pv"));
-       auto& row : all) {
-    if (get(row, "vg_name") != name) continue;
-    out[row["vg_uuid"]].push_back(row["pv_name"]);
-    // With binary_values_as_numeric in lvm.conf, a disk that is present has "0".
-    if (!row["pv_missing"].empty() && row["pv_missing"] != "0") out[row["vg_uuid"]].emplace_back(missing_disk);
-  }
-  return out;
+// Drops the groups that do not match, unless none does.
+template <class Test>
+bool keep_if_any(std::vector<found_group>& groups, Test matches) {
+  if (std::ranges::none_of(groups, matches)) return false;
+  std::erase_if(groups, std::not_fn(matches));
+  return true;
 }
 
 } // namespace
+
+std::string tag_of_pool(const config_map& config) {
+  return std::string{pool_tag} + std::string{get(config, "volatile.fs_uuid")};
+}
 
 std::string logical_volume::tag(std::string_view prefix) const {
   auto at = std::ranges::find_if(tags, [&](auto& each) { return each.starts_with(prefix); });
@@ -106,43 +47,59 @@ outcome<std::string> volume_group::device_of(const std::string& source) {
   return loop_.path;
 }
 
-// Two groups may have one name. `on` is a disk of the one that is meant, if that is known.
-outcome<bool> volume_group::find_disks(const std::string& group, const std::string& on) {
-  auto groups = TRY(groups_named(group));
-  std::lock_guard lock{mutex_};
-  if (groups.contains(uuid_)) std::erase_if(groups, [&](auto& each) { return each.first != uuid_; });
-  if (!on.empty()) std::erase_if(groups, [&](auto& each) { return std::ranges::count(each.second, on) == 0; });
-  if (groups.size() > 1) // a guest may have given its own group that name
-    std::erase_if(groups, [](auto& each) { return each.second.front().starts_with("/dev/zd"); });
-  if (groups.size() > 1) return fail(fault::wrong_state, "The host has several volume groups named " + group);
-  name_ = group;
-  if (groups.empty()) return false;
-  std::tie(uuid_, disks_) = *groups.begin();
-  is_degraded_ = std::erase(disks_, missing_disk) > 0;
-  return true;
+// An administrator may have moved the group from its loop file to a disk.
+outcome<std::vector<found_group>> volume_group::groups_of_loop_pool(const config_map& config) {
+  auto file = loop_file_of(place_);
+  auto loop = access(file.c_str(), F_OK) == 0 ? TRY(device_of(file)) : "";
+  auto groups = TRY(groups_named(std::string{get(config, "lvm.vg_name")}, {loop}));
+  if (keep_if_any(groups, [&](auto& each) { return std::ranges::count(each.disks, loop) > 0; })) return groups;
+  if (!loop.empty() && !TRY(name_on(file)).empty()) return std::vector<found_group>{};
+  std::erase_if(groups, is_on_zvol);
+  return groups_with_tagged_volume(std::move(groups), tag_of_pool(config));
 }
 
-outcome<void> volume_group::refresh_disks() {
-  auto groups = TRY(groups_named(name()));
+// Another server's disk or a guest may have a group of the same name.
+outcome<std::vector<found_group>> volume_group::groups_of_disk_pool(const config_map& config) {
+  auto groups = TRY(groups_named(std::string{get(config, "lvm.vg_name")}, disks()));
+  keep_if_any(groups, [known = uuid()](auto& each) { return each.uuid == known; });
+  if (groups.size() > 1) std::erase_if(groups, is_on_zvol);
+  if (groups.size() <= 1) return groups;
+  auto tagged = TRY(groups_with_tagged_volume(groups, tag_of_pool(config)));
+  return tagged.empty() ? groups : tagged;
+}
+
+outcome<void> volume_group::use(const found_group& group) {
+  TRY(require_unambiguous_disks(group));
   std::lock_guard lock{mutex_};
-  auto own = groups.find(uuid_);
-  if (own == groups.end()) return fail(fault::wrong_state, "The volume group " + name_ + " is missing");
-  disks_ = own->second;
-  is_degraded_ = std::erase(disks_, missing_disk) > 0;
+  uuid_ = group.uuid;
+  disks_ = group.disks;
+  is_degraded_ = group.is_degraded;
   return {};
 }
 
+outcome<void> volume_group::refresh_disks() {
+  auto groups = TRY(groups_named(name(), disks()));
+  auto own = std::ranges::find(groups, uuid(), &found_group::uuid);
+  if (own == groups.end()) return fail(fault::wrong_state, "The volume group " + name() + " is missing");
+  return use(*own);
+}
+
 outcome<bool> volume_group::find(const config_map& config) {
-  std::string source{get(config, "source")};
-  bool is_loop = source == loop_file_of(place_);
-  if (is_loop && access(source.c_str(), F_OK) != 0) return false;
-  auto on = is_loop ? TRY(device_of(source)) : "";
-  return find_disks(std::string{get(config, "lvm.vg_name")}, on);
+  const bool is_loop = get(config, "source") == loop_file_of(place_);
+  auto groups = TRY(is_loop ? groups_of_loop_pool(config) : groups_of_disk_pool(config));
+  if (groups.size() > 1)
+    return fail(fault::wrong_state, "The host has several volume groups named " + groups.front().name +
+                                        "; see pvs -o +vg_uuid, and rename one with vgrename UUID NAME");
+  std::unique_lock lock{mutex_};
+  name_ = get(config, "lvm.vg_name");
+  lock.unlock();
+  if (groups.empty()) return false;
+  return use(groups.front()).map([] { return true; });
 }
 
 outcome<std::string> volume_group::name_on(const std::string& source) {
   auto device = TRY(device_of(source));
-  auto rows = TRY(rows_of(run_lvm(report("pvs", "vg_name", ""), {device}), "pv"));
+  auto rows = TRY(lvm_rows(run_lvm(lvm_report("pvs", "vg_name", ""), {device}), "pv"));
   return rows.empty() ? "" : rows.front()["vg_name"];
 }
 
@@ -160,7 +117,7 @@ outcome<void> volume_group::create(const config_map& config, const std::string& 
                                  group,      device};
   if (!is_old_lvm()) words.insert(words.end(), {"--setautoactivation", "n"});
   TRY(run_lvm(std::move(words), {device}, lock.get()));
-  auto created = TRY(rows_of(run_lvm(report("vgs", "vg_uuid", group), {device}), "vg"));
+  auto created = TRY(lvm_rows(run_lvm(lvm_report("vgs", "vg_uuid", group), {device}), "vg"));
   if (created.size() != 1) return fail(fault::backend_failed, "LVM did not create the volume group " + group);
   std::lock_guard guard{mutex_};
   name_ = group;
@@ -177,6 +134,11 @@ void volume_group::release() {
 std::string volume_group::name() const {
   std::lock_guard lock{mutex_};
   return name_;
+}
+
+std::string volume_group::uuid() const {
+  std::lock_guard lock{mutex_};
+  return uuid_;
 }
 
 std::vector<std::string> volume_group::disks() const {
@@ -203,11 +165,8 @@ outcome<std::string> volume_group::run(std::vector<std::string> words) {
 // LVM evaluates the selection under its lock of the group, so no vgextend comes in between. It exits with 0 if nothing
 // is selected; only its notices tell. False: the group is complete, and has nothing that `selection` matches.
 outcome<bool> volume_group::change_if_complete(std::vector<std::string> words, const std::string& selection) {
-  {
-    std::lock_guard lock{mutex_};
-    words.insert(words.begin() + 1, {"--select", "vg_uuid=\"" + uuid_ + "\" && vg_missing_pv_count=0" +
-                                                     (selection.empty() ? "" : " && " + selection)});
-  }
+  words.insert(words.begin() + 1, {"--select", "vg_uuid=\"" + uuid() + "\" && vg_missing_pv_count=0" +
+                                                   (selection.empty() ? "" : " && " + selection)});
   for (std::vector<std::string> seen; seen != disks();) {
     seen = disks();
     auto notices = TRY(run(words));
@@ -242,7 +201,7 @@ outcome<void> volume_group::remove_tagged(const std::string& tag) {
 
 outcome<std::vector<logical_volume>> volume_group::volumes() {
   auto rows =
-      TRY(rows_of(run(report("lvs", "lv_name,lv_size,lv_layout,origin,pool_lv,lv_tags,lv_attr", name())), "lv"));
+      TRY(lvm_rows(run(lvm_report("lvs", "lv_name,lv_size,lv_layout,origin,pool_lv,lv_tags,lv_attr", name())), "lv"));
   std::vector<logical_volume> out;
   out.reserve(rows.size());
   for (auto& row : rows) {
@@ -257,7 +216,7 @@ outcome<std::vector<logical_volume>> volume_group::volumes() {
 
 outcome<config_map> volume_group::group_row() {
   auto* fields = "vg_size,vg_free,vg_extent_size,vg_tags,vg_missing_pv_count";
-  auto rows = TRY(rows_of(run(report("vgs", fields, name())), "vg"));
+  auto rows = TRY(lvm_rows(run(lvm_report("vgs", fields, name())), "vg"));
   if (rows.empty()) return fail(fault::wrong_state, "The volume group " + name() + " is missing");
   return rows.front();
 }

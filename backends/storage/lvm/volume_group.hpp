@@ -1,6 +1,7 @@
 #pragma once
 
 #include "backends/storage/lvm/device_mapper.hpp"
+#include "backends/storage/lvm/group_search.hpp"
 #include "backends/storage/managed/part_store.hpp"
 #include "backends/storage/mounts.hpp"
 
@@ -8,6 +9,11 @@
 #include <mutex>
 
 namespace troupe {
+
+inline constexpr std::string_view pool_tag = "troupe.pool="; // followed by the pool's UUID
+
+/// The tag of what was created for the pool.
+std::string tag_of_pool(const config_map& config);
 
 struct logical_volume {
   std::string name;
@@ -63,7 +69,10 @@ public:
 
 private:
   outcome<std::string> device_of(const std::string& source);
-  outcome<bool> find_disks(const std::string& group, const std::string& on);
+  outcome<std::vector<found_group>> groups_of_loop_pool(const config_map& config);
+  outcome<std::vector<found_group>> groups_of_disk_pool(const config_map& config);
+  outcome<void> use(const found_group& group);
+  std::string uuid() const;
   outcome<bool> change_if_complete(std::vector<std::string> words, const std::string& selection = {});
   outcome<config_map> group_row();
 
