@@ -1,4 +1,3 @@
-#include "backends/host/replace_file.hpp"
 #include "backends/storage/managed/host_scans.hpp"
 #include "backends/storage/managed/managed_driver.hpp"
 #include "backends/storage/run_program.hpp"
@@ -27,13 +26,7 @@ bool is_dataset_name(std::string_view name) {
          std::ranges::all_of(split(name, '/'), is_zfs_component);
 }
 
-std::string base_of(const config_map& config) { return std::string{get(config, "zfs.pool_name")}; }
 std::string uuid_of(const config_map& config) { return std::string{get(config, "volatile.fs_uuid")}; }
-
-// ONLINE, DEGRADED, SUSPENDED and so on; empty if it is not imported. Reading it takes none of the pool's locks.
-std::string state_of_zpool(const std::string& dataset) {
-  return std::string{trimmed(read_whole_file("/proc/spl/kstat/zfs/" + zpool_of(dataset) + "/state").value_or(""))};
-}
 
 // Indexed properties by their numbers, which are part of the disk format.
 nlohmann::json properties_of_own(const config_map& config, std::string_view dataset) {
@@ -47,11 +40,9 @@ nlohmann::json properties_of_own(const config_map& config, std::string_view data
   return out;
 }
 
-std::string stored_guid(const std::string& file) { return std::string{trimmed(read_whole_file(file).value_or(""))}; }
-
 outcome<void> hide_zvols(const config_map& config) {
   return hide_from_udev(uuid_of(config), "KERNEL==\"zd*\", PROGRAM==\"" + find_program("zvol_id") +
-                                             " $devnode\", RESULT==\"" + base_of(config) + "/*\"");
+                                             " $devnode\", RESULT==\"" + base_dataset_of(config) + "/*\"");
 }
 
 } // namespace
@@ -77,9 +68,6 @@ std::string zfs_version() {
   if (access(file, F_OK) != 0) static_cast<void>(run_program({"modprobe", "zfs"}));
   return std::string{trimmed(read_whole_file(file).value_or(""))};
 }
-
-// Other zpools, also those on guests' disks, may have the same name. So ours is imported by its GUID.
-std::string zfs_store::guid_file() const { return place_.directory + "/.zpool-guid"; }
 
 std::string zfs_store::base() const {
   std::lock_guard lock{mutex_};
@@ -132,13 +120,6 @@ outcome<config_map> zfs_store::complete(config_map config) {
   return config;
 }
 
-// The name of the zpool in a file or on a disk, imported or not; empty if there is none.
-outcome<std::string> zfs_store::zpool_in(const std::string& device) {
-  auto label = calls_.run({"zdb", "-l", device}).value_or(""); // "    name: 'tank'"
-  auto at = label.find(" name: '");
-  return at == label.npos ? "" : std::string{split(std::string_view{label}.substr(at), '\'')[1]};
-}
-
 void zfs_store::note_repair(std::string text) {
   std::lock_guard lock{mutex_};
   repairs_.push_back(std::move(text));
@@ -153,63 +134,18 @@ void zfs_store::adapt(const config_map& config) {
   if (is_true(get(config, maintenance_key.key))) was_open_ = false;
 }
 
-// It resets the error counters, so the event has them.
-outcome<void> zfs_store::resume(const std::string& zpool) {
-  const program_options briefly{.deadline = std::chrono::seconds{30}};
-  if (!was_cleared_.exchange(true))
-    note_repair("Running zpool clear on the suspended zpool " + zpool + ". Its status was:\n" +
-                run_program({"zpool", "status", zpool}, briefly).value_or("unknown"));
-  return run_program({"zpool", "clear", zpool}, briefly).map([](auto&&) {});
-}
-
-outcome<void> zfs_store::load_key() {
-  auto property = [&](const char* name, const std::string& of) {
-    return calls_.run({"zfs", "get", "-H", "-o", "value", name, of});
-  };
-  if (TRY(property("keystatus", base())) != "unavailable") return {};
-  auto root = TRY(property("encryptionroot", base()));
-  if (TRY(property("keylocation", root)) == "prompt")
-    return fail(fault::wrong_state, "The dataset " + base() + " is encrypted; run: zfs load-key " + root);
-  TRY(calls_.run({"zfs", "load-key", root}));
-  note_repair("Loaded the key of " + root);
-  return {};
-}
-
-// False: the zpool cannot be found.
-outcome<bool> zfs_store::import(const config_map& config) {
-  auto zpool = zpool_of(base_of(config));
-  if (zfs_version().empty()) return fail(fault::wrong_state, "The ZFS module is not available for the running kernel");
-  if (auto state = state_of_zpool(zpool); !state.empty()) {
-    if (state == "SUSPENDED") TRY(resume(zpool));
-    return true;
-  }
-  std::vector<std::string> words{"zpool", "import", "-N"};
-  if (get(config, "source") == loop_file_of(place_)) {
-    if (access(loop_file_of(place_).c_str(), F_OK) != 0) return false;
-    // No other host can be using the file, but it may come from the backup of one that had not exported it.
-    words.insert(words.end(), {"-f", "-o", "cachefile=none", "-d", loop_file_of(place_)});
-  }
-  auto guid = stored_guid(guid_file());
-  words.push_back(guid.empty() || get(config, "source") == loop_file_of(place_) ? zpool : guid);
-  if (was_open_)
-    return fail(fault::wrong_state,
-                "The zpool " + zpool + " was exported; to use it again, run: " + joined(words, " "));
-  auto imported = calls_.run(std::move(words));
-  if (!imported && imported.error().message.find("no such pool available") != std::string::npos) return false;
-  if (imported) note_repair("Imported the zpool " + zpool);
-  return imported.map([](auto&&) { return true; });
-}
-
 // The UUID is in the zpool, so this imports it.
 outcome<config_map> zfs_store::recognise(config_map config) {
   auto source = config.try_emplace("source", loop_file_of(place_)).first->second;
   auto missing = [&] { return fail(fault::not_found, "There is no storage pool of type zfs in " + source); };
   if (zfs_version().empty()) return missing();
   if (source == loop_file_of(place_)) TRY(recognise_loop(place_, config));
-  auto name = source.starts_with('/') ? TRY(zpool_in(source)) : source;
+  const auto label = source.starts_with('/') ? label_of(source) : zpool_label{source, ""};
+  const auto& name = label.name;
+  if (!label.guid.empty()) TRY(require_no_namesake(label, source));
   if (source != loop_file_of(place_)) config.insert_or_assign("source", name);
   config.insert_or_assign("zfs.pool_name", name);
-  if (name.empty() || !TRY(import(config))) return missing();
+  if (name.empty() || !TRY(import(config, label.guid))) return missing();
   auto owner = TRY(owners_below(name + catalog_dataset, 0));
   if (owner.empty() || owner.begin()->second == "-") return missing();
   config.insert_or_assign("volatile.fs_uuid", owner.begin()->second);
@@ -217,9 +153,10 @@ outcome<config_map> zfs_store::recognise(config_map config) {
 }
 
 outcome<void> zfs_store::create_base(const config_map& config) {
-  auto name = base_of(config);
+  auto name = base_dataset_of(config);
   bool is_loop = get(config, "source") == loop_file_of(place_);
   std::string device{get(config, is_loop ? "source" : "volatile.initial_source")};
+  if (device.starts_with('/') && stored_guid().empty()) TRY(note_creation());
   bool is_imported = is_loop || !device.starts_with('/') ? TRY(import(config)) : !state_of_zpool(name).empty();
   if (!device.starts_with('/')) {
     if (!is_imported) return fail(fault::invalid, "The zpool of " + name + " is missing");
@@ -238,7 +175,7 @@ outcome<void> zfs_store::create_base(const config_map& config) {
 }
 
 outcome<void> zfs_store::create_own_datasets(const config_map& config) {
-  auto root = base_of(config);
+  auto root = base_dataset_of(config);
   auto there = TRY(owners_below(root, 2));
   for (std::string_view own : own_datasets) {
     auto name = root + std::string{own};
@@ -259,7 +196,7 @@ outcome<void> zfs_store::create(const config_map& config, const std::string& cat
 
 outcome<void> zfs_store::open(const config_map& config, const std::string& catalog) {
   std::unique_lock lock{mutex_};
-  base_ = base_of(config);
+  base_ = base_dataset_of(config);
   lock.unlock();
   TRY(hide_zvols(config));
   if (!TRY(import(config))) return fail(fault::wrong_state, "The zpool " + zpool_of(base()) + " is missing");
@@ -267,8 +204,7 @@ outcome<void> zfs_store::open(const config_map& config, const std::string& catal
     return fail(fault::wrong_state, "The zpool " + zpool_of(base()) + " is " + state_of_zpool(base()));
   if (TRY(owners_below(base() + catalog_dataset, 0))[base() + catalog_dataset] != uuid_of(config))
     return fail(fault::wrong_state, "The dataset " + base() + " does not hold this storage pool");
-  auto guid = TRY(calls_.run({"zpool", "list", "-H", "-o", "guid", zpool_of(base())}));
-  if (trimmed(guid) != stored_guid(guid_file())) TRY(replace_file(guid_file(), guid));
+  TRY(store_guid());
   TRY(load_parts());
   was_open_ = true;
   was_cleared_ = false;
@@ -279,7 +215,7 @@ outcome<void> zfs_store::open(const config_map& config, const std::string& catal
 // The zpool of a loop file is always exported: it would go on using the file after a restore has replaced that.
 outcome<void> zfs_store::close(const config_map& config) {
   was_open_ = false;
-  auto name = base_of(config);
+  auto name = base_dataset_of(config);
   bool is_loop = get(config, "source") == loop_file_of(place_);
   bool exports = (is_loop || is_true(value_or_default(zfs_keys, config, "zfs.export"))) && name == zpool_of(name);
   if (!exports || state_of_zpool(name).empty() || TRY(owners_below(name, 0))[name] != uuid_of(config)) return {};
@@ -302,18 +238,31 @@ outcome<void> zfs_store::require_no_parts(const std::string& root) {
   return fail(fault::in_use, "The storage pool " + place_.name + " still holds " + handles_.begin()->first);
 }
 
-// Datasets of others stay, and with them the datasets, the zpool and the loop file that they are in.
 outcome<void> zfs_store::destroy(const config_map& config) {
   was_open_ = false;
-  auto root = base_of(config);
-  bool is_loop = get(config, "source") == loop_file_of(place_);
   remove_udev_rule(uuid_of(config));
-  bool is_imported = TRY(import(config));
-  auto there = is_imported ? TRY(owners_below(root, 3)) : std::map<std::string, std::string>{};
+  if (TRY(import(config)))
+    TRY(destroy_imported(config));
+  else if (get(config, "source") == loop_file_of(place_))
+    TRY(remove_unused_loop_file(base_dataset_of(config)));
+  unlink(guid_file().c_str());
+  return {};
+}
+
+outcome<void> zfs_store::remove_unused_loop_file(const std::string& zpool) {
+  const auto file = loop_file_of(place_);
+  if (auto renamed = label_of(file).name; !renamed.empty() && renamed != zpool)
+    return fail(fault::in_use, "The loop file of the storage pool holds the zpool " + renamed + "; import it as " +
+                                   zpool + " again, or move " + file + " away");
+  return remove_loop_file(place_);
+}
+
+// Datasets of others stay, and with them the datasets, the zpool and the loop file that they are in.
+outcome<void> zfs_store::destroy_imported(const config_map& config) {
+  auto root = base_dataset_of(config);
+  auto there = TRY(owners_below(root, 3));
   if (auto at = there.find(root + catalog_dataset); at != there.end() && at->second == uuid_of(config))
     TRY(require_no_parts(root));
-  unlink(guid_file().c_str());
-  if (!is_imported) return is_loop ? remove_loop_file(place_) : outcome<void>{};
   bool has_deleted = there.contains(root + "/deleted") && there[root + "/deleted"] == uuid_of(config);
   auto destroy_if_ours = [&](const std::string& name) -> outcome<void> {
     auto at = there.find(name);
@@ -331,11 +280,10 @@ outcome<void> zfs_store::destroy(const config_map& config) {
   if (!is_our_zpool || !there.empty()) return {};
   auto layout = TRY(calls_.run({"zpool", "list", "-H", "-P", "-v", "-o", "name", root}));
   TRY(calls_.run({"zpool", "destroy", root}));
-  if (is_loop) return remove_loop_file(place_);
   for (auto line : split_nonempty(layout, '\n'))
     if (auto disk = split_nonempty(line, '\t')[0]; disk.starts_with("/dev/"))
       TRY(calls_.run({"zpool", "labelclear", std::string{disk}}));
-  return {};
+  return get(config, "source") == loop_file_of(place_) ? remove_loop_file(place_) : outcome<void>{};
 }
 
 outcome<void> zfs_store::grow(const config_map& config) {
@@ -343,7 +291,7 @@ outcome<void> zfs_store::grow(const config_map& config) {
   auto bytes = static_cast<off_t>(TRY(parse_size(get(config, "size"))));
   if (lseek(file.get(), 0, SEEK_END) < bytes && (ftruncate(file.get(), bytes) != 0 || fsync(file.get()) != 0))
     return fail_errno(errno, "Cannot enlarge the loop file " + loop_file_of(place_));
-  return calls_.run({"zpool", "online", "-e", base_of(config), loop_file_of(place_)}).map([](auto&&) {});
+  return calls_.run({"zpool", "online", "-e", base_dataset_of(config), loop_file_of(place_)}).map([](auto&&) {});
 }
 
 outcome<pool_space> zfs_store::space() {

@@ -18,11 +18,21 @@ inline const char* label_property_of(std::string_view name) {
   return is_snapshot_name(name) ? snapshot_property : dataset_property;
 }
 
+/// The dataset that holds the pool.
+inline std::string base_dataset_of(const config_map& config) { return std::string{get(config, "zfs.pool_name")}; }
+/// Of that dataset's zpool: ONLINE, DEGRADED, SUSPENDED and so on; empty if it is not imported.
+std::string state_of_zpool(const std::string& dataset);
+
+/// What a disk or file says about its zpool, imported or not. Empty if it has none.
+struct zpool_label {
+  std::string name, guid;
+};
+
 /// Parts are datasets, zvols and their snapshots. A part is found by its label, a user property that holds its handle.
 /// A new dataset has its handle as its name instead, so that creating it is one transaction.
-/// The pool's calls are in zfs_pool.cpp. Parts are found in zfs_lookup.cpp, created and used in zfs_parts.cpp and
-/// zfs_delegation.cpp, and destroyed in zfs_removal.cpp. A takeover is in zfs_takeover.cpp, and what concerns the
-/// snapshots and properties of others in zfs_foreign.cpp.
+/// The pool's calls are in zfs_pool.cpp, and its import is in zfs_import.cpp. Parts are found in zfs_lookup.cpp,
+/// created and used in zfs_parts.cpp and zfs_delegation.cpp, and destroyed in zfs_removal.cpp. A takeover is in
+/// zfs_takeover.cpp, and what concerns the snapshots and properties of others in zfs_foreign.cpp.
 class zfs_store final : public part_store {
 public:
   explicit zfs_store(pool_place place) : place_{place}, calls_{std::move(place)} {}
@@ -90,17 +100,28 @@ public:
 
 private:
   outcome<void> complete_dataset(config_map& config);
-  outcome<bool> import(const config_map& config);
-  outcome<void> resume(const std::string& zpool);
-  outcome<void> load_key();
   void note_repair(std::string text);
-  outcome<std::string> zpool_in(const std::string& device);
   outcome<void> require_no_parts(const std::string& root);
   outcome<void> create_base(const config_map& config);
   outcome<void> create_own_datasets(const config_map& config);
-  std::string guid_file() const;
+  outcome<void> destroy_imported(const config_map& config);
+  outcome<void> remove_unused_loop_file(const std::string& zpool);
   outcome<std::map<std::string, std::string>> owners_below(const std::string& dataset, int depth);
   std::string base() const;
+
+  /// False: the zpool cannot be found. `guid` replaces the stored one.
+  outcome<bool> import(const config_map& config, std::string guid = {});
+  outcome<bool> import_loop_pool(const std::string& zpool, const std::string& guid);
+  outcome<bool> run_import(const std::string& zpool, std::vector<std::string> words);
+  outcome<void> resume(const std::string& zpool);
+  outcome<void> load_key();
+  zpool_label label_of(const std::string& device);
+  outcome<void> require_no_namesake(const zpool_label& label, const std::string& device);
+  std::string guid_file() const;
+  std::string stored_guid() const;
+  outcome<std::string> guid_of(const std::string& zpool);
+  outcome<void> store_guid();
+  outcome<void> note_creation();
 
   enum class whereabouts : uint8_t { as_known, gone, unknown };
   outcome<void> load_parts();
