@@ -26,6 +26,8 @@ class PlainHost(WithStorage):
 
 
 class ZfsCases:
+    disks = 1
+
     def test_datasets(self):
         self.run_inside("host/storage_cases.py", "OnZfs")
 
@@ -37,6 +39,9 @@ class ZfsCases:
 
     def test_shared_zpools(self):
         self.run_inside("host/zfs_cases.py", "SharedZpools")
+
+    def test_disks(self):
+        self.run_inside("host/pool_disk_cases.py", "OnZfs")
 
     def test_exchange_with_lxd(self):
         self.run_inside("host/lxd_storage_cases.py", "OnZfs", "VolumesOnZfs")
@@ -65,7 +70,6 @@ class StableHost(ZfsCases, WithStorage):
     """Debian 12's own ZFS is 2.1, which has no idmapped mounts."""
 
     variant = "zfs"
-    disks = 1
 
     def test_a_reboot_with_an_encrypted_dataset(self):
         self.host.run("""head -c 32 /dev/urandom >/root/key; modprobe zfs
@@ -109,6 +113,9 @@ class LvmHost(WithStorage):
 
     def test_shared_groups(self):
         self.run_inside("host/lvm_cases.py", "SharedGroups", "ServerRestore")
+
+    def test_disks(self):
+        self.run_inside("host/pool_disk_cases.py", "OnLvm")
 
     def test_thin_kills_and_power_cuts(self):
         self.run_inside("host/storage_fault_cases.py", "OnThinLvm")
