@@ -7,6 +7,7 @@ import os
 import pathlib
 import shutil
 import signal
+import socket
 import subprocess
 import tempfile
 import uuid
@@ -17,6 +18,7 @@ from troupe_e2e import eventually, run
 HAS_KERNEL_RBD = run("modprobe", "--dry-run", "rbd", check=False).returncode == 0
 # Without the kernel's drivers, FUSE makes the block devices and the CephFS mounts: see tests/loops/.
 PROGRAM = "trouped" if HAS_KERNEL_RBD else "trouped_with_loops"
+IS_EMULATED = socket.gethostname() == "real-host"
 START_SECONDS = 600  # in an emulated host
 
 SETTINGS = """[global]
@@ -56,6 +58,16 @@ admin_socket = {home}/$name.asok
 [client]
 log_file =
 """
+# An emulated host tests the kernel's clients. With these settings the servers leave it most of its CPU time.
+LIGHT_SETTINGS = """[global]
+osd_objectstore = memstore
+memstore_device_bytes = {size}
+osd_op_num_shards = 1
+osd_op_num_threads_per_shard = 1
+osd_op_queue = wpq
+osd_enable_op_tracker = false
+ms_async_op_threads = 1
+""" + "".join(f"debug_{part} = 0/0\n" for part in "asok auth heartbeatmap mds mon monc ms objclass osd paxos rados rbd".split())
 
 
 class Ceph:
@@ -68,7 +80,8 @@ class Ceph:
         self.address, self.enter, self.daemons = address, list(enter), {}
         atexit.register(self.close)
         fsid, ports = uuid.uuid4(), ports or (free_port(), free_port())
-        self.conf.write_text(SETTINGS.format(fsid=fsid, address=address, ports=ports, home=self.home, size=size, commit_seconds=commit_seconds))
+        settings = SETTINGS + (LIGHT_SETTINGS if IS_EMULATED else "")
+        self.conf.write_text(settings.format(fsid=fsid, address=address, ports=ports, home=self.home, size=size, commit_seconds=commit_seconds))
         self._create_keys()
         run("monmaptool", "--create", "--fsid", fsid, "--addv", "a", f"[v2:{address}:{ports[0]},v1:{address}:{ports[1]}]", self.home / "monmap")
         self.tool("ceph-mon", "--mkfs", "--id", "a", "--monmap", self.home / "monmap")
@@ -125,10 +138,10 @@ class Ceph:
 
     def images(self, pool):
         """The names of the RBD images, and of their snapshots as IMAGE@NAME."""
-        def complete_list():  # it fails if an image is renamed or removed meanwhile
-            done = run(*self.enter, "rbd", "--conf", self.conf, "list", "--long", "--format", "json", pool, check=False)
+        def complete_list():  # it can fail or hang if an image is renamed or removed meanwhile
+            done = run("timeout", "--signal=KILL", "60", *self.enter, "rbd", "--conf", self.conf, "list", "--long", "--format", "json", pool, check=False)
             return done.returncode == 0 and done.stdout
-        listed = json.loads(eventually(complete_list, f"the images of {pool}", 120))
+        listed = json.loads(eventually(complete_list, f"the images of {pool}", 180))
         return {each["image"] + (f"@{each['snapshot']}" if "snapshot" in each else "") for each in listed}
 
     def catalog(self, pool, prefix="", name="troupe.catalog"):

@@ -6,14 +6,18 @@ from real_host import RealHostTest
 
 
 class KernelRbd(RealHostTest):
+    cpus = 1
     variant = "shared-storage"
 
     @classmethod
     def prepare(cls, daemon, work, payload):
         daemon.add_busybox()
 
-    def test_one_server(self):
-        self.run_inside("e2e/ceph_test.py")
+    def test_volumes(self):
+        self.run_inside("e2e/ceph_test.py", "Conformance", "Quotas")
+
+    def test_images_and_pools(self):
+        self.run_inside("e2e/ceph_test.py", "Images", "Pools")
 
     def test_a_cluster(self):
         self.run_inside("e2e/ceph_cluster_test.py")

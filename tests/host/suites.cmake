@@ -32,7 +32,8 @@ host_suite(storage lvm_thick_faults lvm LvmHost "thick_kills_and_power_cuts" COV
 host_suite(storage lvm_lxd zfs StableHost "exchange_with_lxd_on_lvm" COVERS ${lvm} ${migration})
 host_suite(storage btrfs plain PlainHost "btrfs dir_in_a_loop_file" COVERS actors/storage/ backends/storage/btrfs/ backends/storage/dir/)
 
-host_suite(ceph rbd shared-storage KernelRbd "one_server" COVERS ${ceph})
+host_suite(ceph rbd_volumes shared-storage KernelRbd "volumes" COVERS ${ceph})
+host_suite(ceph rbd_images shared-storage KernelRbd "images_and_pools" COVERS ${ceph})
 host_suite(ceph cluster shared-storage KernelRbd "a_cluster" COVERS ${ceph})
 host_suite(ceph lxd shared-storage KernelRbd "transfers" COVERS ${ceph} ${migration})
 host_suite(ceph cephfs shared-storage KernelRbd "cephfs_and_disk_sources cephfs_in_a_cluster" COVERS ${ceph})

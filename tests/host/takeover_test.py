@@ -53,7 +53,6 @@ class LocalDrivers(WithImage):
 
 class SharedDrivers(WithImage):
     variant = "shared-storage"
-    cpus = 2
 
     def test_ceph(self):
         self.run_inside("host/takeover_driver_cases.py", "LxdOnCeph")
