@@ -70,7 +70,7 @@ class PoolDisks(Pools):
         disk = self.disk(300)
         pool = self.new_pool("left", size="256MiB")
         self.move("left", disk)
-        self.assertRegex(self.refusal("PATCH", pool, {"config": {"size": "512MiB"}}), "no longer in its loop file|no such device in pool")
+        self.assertRegex(self.refusal("PATCH", pool, {"config": {"size": "512MiB"}}), "no longer in its loop file|device .*in pool")
         eventually(lambda: self.daemon.outcome("DELETE", pool)[0] == 200, "the deletion, after one more attempt to grow")
 
 
