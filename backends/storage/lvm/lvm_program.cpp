@@ -32,6 +32,14 @@ std::string filter_of(const std::vector<std::string>& disks) {
   return out + "\"r|.*|\"]";
 }
 
+// Some notices are printed in the middle of a report even in silent mode, such as "Retrying metadata scan." when
+// another command is writing.
+std::string without_notices(std::string_view printed) {
+  auto lines = split_nonempty(printed, '\n');
+  std::erase_if(lines, [](auto line) { return trimmed(line).find_first_of("{}[],\"") != 0; });
+  return joined(lines, "\n");
+}
+
 } // namespace
 
 bool is_old_lvm() { return is_older(version_of_program("lvm"), "2.03.12"); }
@@ -41,7 +49,7 @@ bool may_write_partial_group(const std::vector<std::string>& words) {
   return has_word("lvremove lvchange vgremove vgchange", words.front()) && std::ranges::none_of(words, only_activates);
 }
 
-// Notices would be printed in the middle of a report.
+// Only the notices tell whether a command with a selection has changed something.
 outcome<std::string> run_lvm(std::vector<std::string> words, const std::vector<std::string>& disks, int lock,
                              bool is_degraded) {
   auto settings = lvm_settings(is_old_lvm() && !disks.empty() ? filter_of(disks) : "", is_degraded) +
@@ -61,7 +69,7 @@ std::vector<std::string> lvm_report(const char* command, const char* fields, con
 
 outcome<std::vector<config_map>> lvm_rows(const outcome<std::string>& printed, const char* kind) try {
   if (!printed) return tl::unexpected{printed.error()};
-  return parse_json(*printed).at("report").at(0).at(kind).get<std::vector<config_map>>();
+  return parse_json(without_notices(*printed)).at("report").at(0).at(kind).get<std::vector<config_map>>();
 } catch (const nlohmann::json::exception& problem) {
   return fail(fault::backend_failed, std::string{"The report of LVM cannot be parsed: "} + problem.what());
 }

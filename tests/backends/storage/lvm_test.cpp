@@ -1,3 +1,4 @@
+#include "backends/storage/lvm/lvm_program.hpp"
 #include "backends/storage/lvm/lvm_store.hpp"
 #include "tests/support/catch.hpp"
 
@@ -15,6 +16,23 @@ TEST_CASE("a name that LVM would refuse is not used", "[storage]") {
     CHECK(lvm_name_of("vg", {"custom", name}, false).empty());
   CHECK_FALSE(lvm_name_of("vg", {"custom", std::string(100, 'x')}, false).empty());
   CHECK(lvm_name_of(std::string(20, 'g'), {"custom", std::string(100, 'x')}, false).empty());
+}
+
+TEST_CASE("a notice in the middle of a report of LVM is skipped", "[storage]") {
+  const std::string printed = R"(  {
+      "report": [
+  Retrying metadata scan.
+          {
+              "lv": [
+                  {"lv_name":"one"},
+                  {"lv_name":"two"}
+              ]
+          }
+      ]
+  }
+)";
+  CHECK(lvm_rows(printed, "lv").value() == std::vector<config_map>{{{"lv_name", "one"}}, {{"lv_name", "two"}}});
+  CHECK_FALSE(lvm_rows(printed.substr(0, printed.size() / 2), "lv"));
 }
 
 TEST_CASE("the status of a thin pool has separate numbers for data and metadata", "[storage]") {
