@@ -57,6 +57,12 @@ error observe_unreadable(const restic_repository& repository, error why) {
   return why;
 }
 
+/// For the lines of `restic check`, which would go on to wait most of a minute for each use of that pack.
+outcome<void> stop_at_missing_pack(std::string_view line) {
+  if (!line.starts_with("pack ") || !line.ends_with(": does not exist")) return {};
+  return fail(fault::corrupt, std::string{repository_damaged_message} + ": " + std::string{line});
+}
+
 std::vector<stored_backup> backups_in(const nlohmann::json& snapshots) {
   std::vector<stored_backup> out;
   for (auto& snapshot : snapshots) out.push_back(backup_in(snapshot));
@@ -269,9 +275,10 @@ outcome<void> remove_password(const restic_repository& repository, const std::st
 }
 
 outcome<void> check_repository(const restic_repository& repository, int percent, const cancel_token& stop) {
-  restic_call call{{"check"}};
+  restic_call call{.arguments = {"check"}, .take_line = stop_at_missing_pack};
   if (percent > 0) call.arguments.push_back("--read-data-subset=" + std::to_string(percent) + '%');
-  return run_quietly(repository, call, stop).map_error(std::bind_front(observe_unreadable, repository));
+  TRY(run_restic(repository, call, stop).map_error(std::bind_front(observe_unreadable, repository)));
+  return {};
 }
 
 outcome<void> check_backup_id(std::string_view id) {

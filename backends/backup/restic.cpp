@@ -75,11 +75,12 @@ public:
     return fail(failure_->code, std::string{failure_->meaning} + (details.empty() ? "" : ": " + details));
   }
 
-  /// `done`: the result of `run`. Other errors, such as a missing file or a cancellation, show nothing.
+  /// `done`: the result of `run`. Other errors, such as a missing file, show nothing. restic tries for long to read a
+  /// damaged file, so its complaint also counts if it was interrupted.
   std::optional<repository_finding> finding(const outcome<std::string>& done) const {
     if (done) return repository_finding::usable;
     const auto code = done.error().code;
-    if (code == fault::corrupt) return repository_finding::damaged;
+    if (code == fault::corrupt || failure_->code == fault::corrupt) return repository_finding::damaged;
     if (code == fault::timed_out || (code == fault::not_found && failure_->is_missing_repository))
       return repository_finding::unavailable;
     return std::nullopt;

@@ -99,6 +99,26 @@ class Status(JobTest):
         self.daemon.troupe("backup", "status", "--check")
         self.assertTrue(job.pull("default/data", "/file") == text)
 
+    def job_that_lost_its_data(self, name, lost):
+        """`lost` chooses from the files of data/, of which the largest comes last."""
+        (self.volume("data") / "file").write_bytes(os.urandom(MIB))
+        job = self.job(name)
+        job.run()
+        for pack in sorted(pathlib.Path(job.repository).glob("data/*/*"), key=lambda one: one.stat().st_size)[lost]:
+            pack.unlink()
+        return job
+
+    def test_a_verification_ends_at_the_first_missing_pack(self):
+        job = self.job_that_lost_its_data("emptied", slice(None))
+        self.assertRegex(job.act("verify")["err"], r"The repository is damaged: pack \w+: does not exist$")
+        self.assertEqual(self.column("s"), {"default/data": "DAMAGED"})
+
+    def test_damage_counts_if_restic_is_interrupted(self):
+        job = self.job_that_lost_its_data("interrupted", slice(-1, None))
+        job.set({"timeout": "2S"})
+        self.refusal("backup", "restore", job.name, "default/data", "copy")
+        self.assertEqual(self.column("s"), {"default/data": "DAMAGED"})
+
     def test_a_missing_repository_protects_nothing(self):
         self.volume("data")
         job = self.job("missing")
