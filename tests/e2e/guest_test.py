@@ -13,7 +13,7 @@ import subprocess
 import sys
 import unittest
 
-from troupe_e2e import BIN, DaemonTest, eventually, run
+from troupe_e2e import BIN, DaemonTest, eventually, require, run
 
 HERE = pathlib.Path(__file__).resolve().parent
 
@@ -236,21 +236,24 @@ class GuestTest(Templates, DaemonTest):
         self.addCleanup(self.daemon.delete, name, check=False)
         self.daemon.exec(name, "mkdir", "-p", "/box/hang")
         pid = self.daemon.get(f"/1.0/instances/{name}/state")["pid"]
+        require(os.path.exists("/dev/fuse"), "/dev/fuse")
+        device = self.daemon.home / "fuse"  # on a host without udev, only root can open /dev/fuse
+        run("mknod", "--mode=666", device, "c", "10", "229")
         script = (  # mounts a FUSE file system inside, and answers nothing
             "import ctypes, os, sys\n"
             "libc = ctypes.CDLL(None, use_errno=True); proc = '/proc/' + sys.argv[1] + '/ns/'\n"
             "spaces = [os.open(proc + n, os.O_RDONLY) for n in ('user', 'mnt')]\n"
+            "home = os.open(sys.argv[2], os.O_PATH)\n"
             "for s in spaces: assert libc.setns(s, 0) == 0, ctypes.get_errno()\n"
             "os.setresgid(0, 0, 0); os.setresuid(0, 0, 0)\n"
-            "fd = os.open('/dev/fuse', os.O_RDWR)\n"
+            "fd = os.open('fuse', os.O_RDWR, dir_fd=home)\n"
             "good = libc.mount(b'hang', b'/box/hang', b'fuse', 0, b'fd=%d,rootmode=40000,user_id=0,group_id=0' % fd)\n"
             "print('mounted' if good == 0 else 'refused', flush=True)\n"
             "sys.stdin.read()\n")
-        server = subprocess.Popen([sys.executable, "-c", script, str(pid)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        server = subprocess.Popen([sys.executable, "-c", script, str(pid), device.parent], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         hanging = []
         try:
-            if server.stdout.readline().strip() != "mounted":
-                self.skipTest("no FUSE here")
+            self.assertEqual(server.stdout.readline(), "mounted\n")
             for how in ("GET", "POST", "GET"):
                 one = socket.socket(socket.AF_UNIX)
                 one.connect(str(self.daemon.dir / "unix.socket"))
