@@ -46,7 +46,7 @@ class Host:
         return self.outer.get(f"/1.0/instances/{self.name}/state")["pid"]
 
     def run(self, script, check=True, timeout=INSTALL_SECONDS):
-        return self.outer.exec(self.name, "sh", "-c", script, check=check, timeout=timeout).stdout
+        return self.outer.exec(self.name, "sh", "-ec" if check else "-c", script, check=check, timeout=timeout).stdout
 
     def boot(self):
         eventually(lambda: self.run("systemctl is-system-running --wait", check=False).strip() in ("running", "degraded"), "systemd", 120)
