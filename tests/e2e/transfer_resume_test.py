@@ -317,7 +317,7 @@ class SmallPool(Sources):
         self.assertEqual(len(self.kept()), 1)
         with self.files(url, self.far) as root:
             space = os.statvfs(root)
-            run("fallocate", "-l", str(int((space.f_bfree - space.f_blocks * 0.17) * space.f_frsize)), root / "filler")
+            run("fallocate", "-l", str(int((space.f_bavail - space.f_blocks * 0.17) * space.f_frsize)), root / "filler")
             eventually(lambda: not self.kept(), "its giving way")
             (root / "filler").unlink()
         self.assertEqual(len(self.far.get("/1.0/trash")), 1)
