@@ -5,6 +5,7 @@
 #include "actors/storage/backup_files.hpp"
 #include "actors/storage/backup_volumes.hpp"
 #include "actors/storage/found_volume.hpp"
+#include "backends/instance/qemu/guest_hardware.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/io.hpp"
 #include "runtime/base/size.hpp"
@@ -18,6 +19,14 @@ template <class Spec>
 message<Spec> with_disk_idmap(const message<Spec>& record, const std::string& idmap) {
   auto config = config_in(record);
   config.insert_or_assign("volatile.last_state.idmap", idmap);
+  return with_config(record, config);
+}
+
+// LXD 5.0.2 refuses the key, and an import or a restore sets a new ID anyway.
+template <class Spec>
+message<Spec> without_generation_id(const message<Spec>& record) {
+  auto config = config_in(record);
+  config.erase(qemu::generation_key);
   return with_config(record, config);
 }
 
@@ -50,6 +59,10 @@ outcome<std::vector<archive_part>> parts_of(const services& with, storage_driver
     TRY(read_idmaps(driver, kind, volumes));
     for (size_t i = 0; i < snapshots.size(); ++i) snapshots[i] = with_disk_idmap(snapshots[i], volumes[i].idmap);
     instance = with_disk_idmap(instance, volumes.back().idmap);
+  }
+  if (machine) {
+    for (auto& taken : snapshots) taken = without_generation_id(taken);
+    instance = without_generation_id(instance);
   }
   auto texts = instance.read(
       [&](auto is) { return describe_backup(records, is, snapshots, optimized, act.arg("version") == "2"); });

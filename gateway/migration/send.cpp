@@ -1,6 +1,7 @@
 #include "gateway/migration/transfer.hpp"
 
 #include "actors/config/device_options.hpp"
+#include "backends/instance/qemu/guest_hardware.hpp"
 #include "backends/instance/sockets.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/pool_layout.hpp"
@@ -85,6 +86,7 @@ outcome<transfer_header> offer_of(const outgoing& what) {
   for (auto& [offer, volume] : what.snapshots) {
     out.snapshot_names.push_back(offer.name);
     auto& config = out.snapshots.emplace_back(offer).config;
+    config.erase(qemu::generation_key);   // LXD 5.0.2 refuses it, and a restore sets a new one
     config.erase(idmap_key(what.kind())); // the volume knows better
     if (auto idmap = TRY(idmap_of(what, volume)); idmap != "[]" || out.idmap != "[]")
       config[idmap_key(what.kind())] = idmap;
