@@ -25,7 +25,8 @@ class ExchangeCases(Api):
         super().tearDownClass()
 
     def test_a_container_runs_there_and_comes_back(self):
-        name, back = self.history("one", "now", start=True), self.fresh("back")
+        """The texts differ in length, because LXD skips a file whose size and second of modification it has already."""
+        name, back = self.history("one", "later", start=True), self.fresh("back")
         self.daemon.turn("stop", name, force=True)
         self.daemon.lxc("copy", f"troupe:{name}", f"lxd:{name}")
         self.assert_came_as_streams(name, "lxd")
@@ -33,7 +34,7 @@ class ExchangeCases(Api):
         self.write(name, "refreshed")
         self.daemon.lxc("copy", f"troupe:{name}", f"lxd:{name}", "--refresh")
         self.lxd.lxc("start", name)
-        shown = self.lxd.lxc("exec", name, "--", "sh", "-c", "cat /root/file; stat -c ' %u' /root/file; echo -n there >/root/file").stdout
+        shown = self.lxd.lxc("exec", name, "--", "sh", "-c", "cat /root/file; stat -c ' %u' /root/file; echo -n at-lxd >/root/file").stdout
         self.assertEqual(shown.split(), ["refreshed", "0"])
         self.lxd.lxc("stop", "-f", name)
         self.daemon.lxc("copy", f"lxd:{name}", f"troupe:{back}")
@@ -41,9 +42,9 @@ class ExchangeCases(Api):
         self.lxd.lxc("snapshot", name, "three")
         self.daemon.lxc("copy", f"lxd:{name}", f"troupe:{back}", "--refresh")
         self.daemon.turn("start", back)
-        self.assertEqual(self.daemon.exec(back, "sh", "-c", "cat /root/file; stat -c ' %u' /root/file").stdout.split(), ["there", "0"])
+        self.assertEqual(self.daemon.exec(back, "sh", "-c", "cat /root/file; stat -c ' %u' /root/file").stdout.split(), ["at-lxd", "0"])
         self.daemon.turn("stop", back, force=True)
-        for snapshot, text in (("one", "one"), ("two", "now"), ("three", "there")):
+        for snapshot, text in (("one", "one"), ("two", "later"), ("three", "at-lxd")):
             self.restore(back, snapshot)
             self.assertEqual(self.read(back), text)
 
@@ -65,6 +66,16 @@ class ExchangeCases(Api):
         self.lxd.lxc("export", name, file, "--compression=none", f"--optimized-storage={str(optimized).lower()}")
         self.assertEqual("backup/container.bin" in members_of(file.read_bytes()), optimized)
         self.assert_history(self.import_instance(file.read_bytes()), "one", "now")
+
+    def test_the_backup_of_a_restored_vm_is_read_by_the_other(self):
+        disk, file = disk_content(3), self.daemon.home / "vm.tar"
+        name = self.vm_with(disk)
+        self.snapshot(name, "one")
+        self.restore(name, "one")
+        file.write_bytes(self.export(f"{INSTANCES}/{name}"))
+        self.lxd.lxc("import", file)
+        self.lxd.lxc("export", name, file, "--compression=none")
+        self.assert_disks(f"{INSTANCES}/{self.import_instance(file.read_bytes())}", disk, one=disk)
 
 
 class OnZfs(ExchangeCases, DaemonTest):
@@ -102,6 +113,14 @@ class OnZfs(ExchangeCases, DaemonTest):
 class OnLvm(ExchangeCases, DaemonTest):
     driver = "lvm"
     pool_config = "{size: 2GiB, volume.size: 256MiB}"
+
+    def test_a_vm_moves_there_without_its_generation_id(self):
+        disk = disk_content(4)
+        name, back = self.vm_with(disk), self.fresh("back")
+        self.daemon.troupe("config", "unset", name, "volatile.uuid.generation")
+        self.daemon.lxc("move", f"troupe:{name}", f"lxd:{name}")
+        self.daemon.lxc("move", f"lxd:{name}", f"troupe:{back}")
+        self.assert_disks(f"{INSTANCES}/{back}", disk)
 
 
 class VolumesOnZfs(LxdVolumeExchange, DaemonTest):
