@@ -194,6 +194,11 @@ class Images(CephTest, Api):
         self.assertEqual(self.read(name), "one")
 
 
+def start_manager():
+    if ("mgr", "a") not in ceph.daemons:
+        ceph.start_manager()
+
+
 class Pools(CephTest, Api):
     def pool(self, name, **config):
         return {"name": name, "driver": "ceph", "config": {"ceph.cluster_name": ceph.name, "ceph.osd.pg_num": "4", **config}}
@@ -201,10 +206,6 @@ class Pools(CephTest, Api):
     def existing(self, name):
         ceph.command("osd", "pool", "create", name, "4")
         ceph.tool("rbd", "pool", "init", name)
-
-    def start_manager(self):
-        if ("mgr", "a") not in ceph.daemons:
-            ceph.start_manager()
 
     def test_the_config_is_completed_and_validated(self):
         config = self.daemon.get(POOL)["config"]
@@ -218,14 +219,45 @@ class Pools(CephTest, Api):
         self.assertEqual(self.daemon.get(POOLS), [POOL])
 
     def test_the_space_is_that_of_the_osd_pool(self):
-        self.start_manager()
+        start_manager()
         total = lambda: (self.daemon.request("GET", f"{POOL}/resources")[1]["metadata"] or {}).get("space", {}).get("total", 0)
         eventually(lambda: 6 << 30 < total() <= 8 << 30, "the statistics", 600)
+
+    def test_an_existing_osd_pool_keeps_what_others_have_in_it(self):
+        self.existing("theirs")
+        ceph.tool("rbd", "create", "--size", "1", "theirs/custom_default_data")
+        self.must("POST", POOLS, self.pool("theirs", **{"ceph.user.name": "volumes", "ceph.rbd.features": "layering"}))
+        self.must("POST", f"{POOLS}/theirs/volumes/custom", {"name": "data", "config": {"size": "32MiB"}})
+        self.must("POST", f"{POOLS}/theirs/volumes/custom/data/snapshots", {"name": "one"})
+        self.must("DELETE", f"{POOLS}/theirs/volumes/custom/data")
+        self.must("DELETE", f"{POOLS}/theirs")
+        self.assertEqual(ceph.images("theirs"), {"custom_default_data"})
+        self.assertNotIn("troupe", ceph.tool("rados", "--pool", "theirs", "ls"))
+
+    def test_a_pool_of_lxd_needs_force_reuse(self):
+        self.existing("lxds")
+        ceph.tool("rbd", "create", "--size", "0", "lxds/lxd_lxds")
+        self.assertIn("in use by LXD", self.refusal("POST", POOLS, self.pool("lxds")))
+        self.must("POST", POOLS, self.pool("lxds", **{"ceph.osd.force_reuse": "true"}))
+        self.must("DELETE", f"{POOLS}/lxds")
+        self.assertEqual(ceph.images("lxds"), {"lxd_lxds"})
+
+    def test_the_data_goes_to_the_data_pool(self):
+        self.existing("data")
+        self.must("POST", POOLS, self.pool("split", **{"ceph.osd.data_pool_name": "data"}))
+        self.addCleanup(self.must, "DELETE", f"{POOLS}/split")
+        self.must("POST", f"{POOLS}/split/volumes/custom", {"name": "v", "config": {"size": "32MiB"}})
+        self.addCleanup(self.must, "DELETE", f"{POOLS}/split/volumes/custom/v")
+        self.assertEqual(["rbd_data." in ceph.tool("rados", "--pool", pool, "ls") for pool in ("split", "data")], [False, True])
+
+
+class PoolsWithoutOsds(CephTest, Api):
+    """These need BlueStore, so they do not run in an emulated host. With its store in memory, such a pool looks empty."""
 
     @contextlib.contextmanager
     def assert_trash_is_kept(self):
         """Yields a function that waits until the pool has no capacity, and the trash has seen that."""
-        self.start_manager()
+        start_manager()
         trashed = self.volume()
         self.daemon.troupe("storage", "volume", "file", "push", "-", "default", f"{trashed}/note", stdin="kept")
         self.must("DELETE", f"{VOLUMES}/{trashed}?trash=true")
@@ -259,33 +291,6 @@ class Pools(CephTest, Api):
             undo.callback(ceph.command, "osd", "set-nearfull-ratio", "0.85")
             eventually(lambda: "OSD_NEARFULL" in ceph.command("health")["checks"], "Ceph's warning")
             await_no_capacity()
-
-    def test_an_existing_osd_pool_keeps_what_others_have_in_it(self):
-        self.existing("theirs")
-        ceph.tool("rbd", "create", "--size", "1", "theirs/custom_default_data")
-        self.must("POST", POOLS, self.pool("theirs", **{"ceph.user.name": "volumes", "ceph.rbd.features": "layering"}))
-        self.must("POST", f"{POOLS}/theirs/volumes/custom", {"name": "data", "config": {"size": "32MiB"}})
-        self.must("POST", f"{POOLS}/theirs/volumes/custom/data/snapshots", {"name": "one"})
-        self.must("DELETE", f"{POOLS}/theirs/volumes/custom/data")
-        self.must("DELETE", f"{POOLS}/theirs")
-        self.assertEqual(ceph.images("theirs"), {"custom_default_data"})
-        self.assertNotIn("troupe", ceph.tool("rados", "--pool", "theirs", "ls"))
-
-    def test_a_pool_of_lxd_needs_force_reuse(self):
-        self.existing("lxds")
-        ceph.tool("rbd", "create", "--size", "0", "lxds/lxd_lxds")
-        self.assertIn("in use by LXD", self.refusal("POST", POOLS, self.pool("lxds")))
-        self.must("POST", POOLS, self.pool("lxds", **{"ceph.osd.force_reuse": "true"}))
-        self.must("DELETE", f"{POOLS}/lxds")
-        self.assertEqual(ceph.images("lxds"), {"lxd_lxds"})
-
-    def test_the_data_goes_to_the_data_pool(self):
-        self.existing("data")
-        self.must("POST", POOLS, self.pool("split", **{"ceph.osd.data_pool_name": "data"}))
-        self.addCleanup(self.must, "DELETE", f"{POOLS}/split")
-        self.must("POST", f"{POOLS}/split/volumes/custom", {"name": "v", "config": {"size": "32MiB"}})
-        self.addCleanup(self.must, "DELETE", f"{POOLS}/split/volumes/custom/v")
-        self.assertEqual(["rbd_data." in ceph.tool("rados", "--pool", pool, "ls") for pool in ("split", "data")], [False, True])
 
 
 if __name__ == "__main__":
