@@ -33,9 +33,18 @@ class OnCeph(SharedPoolCases, ClusterTest):
         try:
             cls.cluster[0].must("DELETE", "/1.0/profiles/shared")
             cls.cluster[0].must("DELETE", "/1.0/storage-pools/shared")
-            eventually(lambda: OSD_POOL not in cls.ceph.command("osd", "pool", "ls"), "the end of the OSD pool with its last member", 120)
+            cls.await_end_of_osd_pool()
         finally:
             super().tearDownClass()
+
+    @classmethod
+    def await_end_of_osd_pool(cls):
+        try:
+            eventually(lambda: OSD_POOL not in cls.ceph.command("osd", "pool", "ls"), "the end of the OSD pool with its last member", 120)
+        except AssertionError as late:
+            objects = cls.ceph.tool("rados", "--pool", OSD_POOL, "ls").split()
+            keys = cls.ceph.catalog(OSD_POOL) if "troupe.catalog" in objects else []
+            raise AssertionError(f"left: {objects} {keys}\n" + "\n".join(one.log_tail() for one in cls.cluster)) from late
 
     def identity(self, kind, name):
         eventually(lambda: f"{kind}_{name}" in self.ceph.images(OSD_POOL), "its name")
