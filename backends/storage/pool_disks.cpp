@@ -74,6 +74,26 @@ outcome<void> create_loop_file(const pool_place& place, const config_map& config
   return sync_folder(place.disks);
 }
 
+outcome<void> fill_holes_of_loop_file(const pool_place& place, const std::string& device, uint64_t bytes) {
+  alignas(4096) static char zeros[256 << 10];
+  const auto path = loop_file_of(place);
+  auto file = TRY(open_path(path, O_RDONLY | O_NOFOLLOW));
+  unique_fd disk;
+  for (uint64_t at = 0; at < bytes;) {
+    const auto hole = lseek(file.get(), static_cast<off_t>(at), SEEK_HOLE);
+    if (hole < 0) return fail_errno(errno, "Cannot find the holes of " + path);
+    at = static_cast<uint64_t>(hole);
+    if (at >= bytes) break;
+    const auto data = lseek(file.get(), hole, SEEK_DATA);
+    if (data < 0 && errno != ENXIO) return fail_errno(errno, "Cannot find the data of " + path);
+    const auto end = std::min({bytes, at + sizeof zeros, data < 0 ? bytes : static_cast<uint64_t>(data)});
+    if (!disk) disk = TRY(open_path(device, O_WRONLY | O_DIRECT));
+    TRY(write_all(disk.get(), {zeros, end - at}, path, at));
+    at = end;
+  }
+  return !disk || fsync(disk.get()) == 0 ? outcome<void>{} : fail_errno(errno, "Cannot sync " + path);
+}
+
 outcome<void> remove_loop_file(const pool_place& place) {
   if (unlink(loop_file_of(place).c_str()) == 0) return sync_folder(place.disks);
   return errno == ENOENT ? outcome<void>{} : fail_errno(errno, "Cannot remove " + loop_file_of(place));

@@ -28,6 +28,9 @@ outcome<void> complete_loop_size(const pool_place& place, config_map& config);
 outcome<void> complete_new_loop(const pool_place& place, config_map& config);
 /// A sparse file of the config's `size`.
 outcome<void> create_loop_file(const pool_place& place, const config_map& config);
+/// Writes zeros into the holes of the loop file's first `bytes`, through its loop `device`. Later writes there then
+/// need no commit of the host's file system to survive a power cut. Nothing else may write there meanwhile.
+outcome<void> fill_holes_of_loop_file(const pool_place& place, const std::string& device, uint64_t bytes);
 outcome<void> remove_loop_file(const pool_place& place);
 /// Whether the loop file would grow. Refuses a smaller size, and one that the host has no space for.
 outcome<bool> check_loop_growth(const pool_place& place, uint64_t bytes);

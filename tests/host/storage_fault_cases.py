@@ -51,6 +51,19 @@ class OnThinLvm(SlowHost, unittest.TestCase):
     def release_pools(self):
         run("vgchange", "--devicesfile", "", "--yes", "--activate", "n", self.pool, check=False)
 
+    def test_the_group_survives_a_cut_after_a_change_of_its_metadata(self):
+        """LVM flushes nothing. The many tags carry the new text into a part of the metadata area that it has never written."""
+        self.start_on_disk()
+        self.perform(self.pool_creation())
+        self.perform(next(self.steps_of(self.disks)))
+        self.daemon.stop()
+        run("fallocate", "--dig-holes", self.daemon.dir / f"disks/{self.pool}.img")  # as an earlier release has left the file
+        self.daemon.start()
+        self.assert_state(self.disks, self.state, self.state, "before the cut")
+        run("vgchange", "--devicesfile", "", *(f"--addtag={number:01000}" for number in range(300)), self.pool)
+        self.boot_from(self.cut_power("cut"))
+        self.assert_state(self.disks, self.state, self.state, "after the cut")
+
 
 class OnThickLvm(OnThinLvm):
     pool_config = {**SlowHost.pool_config, "lvm.use_thinpool": "false"}

@@ -235,6 +235,7 @@ outcome<void> lvm_store::open(const config_map& config, const std::string& catal
   auto volumes = TRY(group_.volumes());
   if (auto* ours = named(volumes, catalog_volume); !ours || !is_tagged(ours->tags, config))
     return fail(fault::wrong_state, "The volume group " + group_.name() + " does not hold this storage pool");
+  is_metadata_allocated_ = group_.allocate_metadata_area().has_value(); // a full host must not block deletions
   // A disk that has come back may have another number than the active volumes know.
   if (!before.empty() && before != group_.disks() && !group_.is_degraded())
     TRY(group_.change({"vgchange", "--refresh", group_.name()}));
@@ -364,6 +365,12 @@ pool_health lvm_store::check() {
   if (!is_open_) return unavailable("The volume group is not active");
   if (auto usable = follow_disks(); !usable) return unavailable(usable.error().message);
   auto out = check_volumes();
+  if (!is_metadata_allocated_) {
+    auto allocated = group_.allocate_metadata_area();
+    is_metadata_allocated_ = allocated.has_value();
+    if (!allocated)
+      out.troubles[pool_trouble::degraded] = "A power cut can destroy the volume group: " + allocated.error().message;
+  }
   if (group_.is_degraded()) out.troubles[pool_trouble::degraded] = group_.missing_disk_text();
   return out;
 }

@@ -86,7 +86,7 @@ private:
 
   const pool_place place_;
   volume_group group_;
-  std::atomic<bool> is_open_ = false;
+  std::atomic<bool> is_open_ = false, is_metadata_allocated_ = false;
   std::atomic<uint64_t> extent_ = 4 << 20; // bytes
   std::atomic<std::chrono::steady_clock::time_point> look_for_disks_at_ = {};
   std::shared_mutex naming_; // held shared while a name is in use, and exclusively while one changes

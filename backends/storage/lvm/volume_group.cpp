@@ -126,6 +126,19 @@ outcome<void> volume_group::create(const config_map& config, const std::string& 
   return {};
 }
 
+// LVM appends new metadata, then points its header to it, and flushes neither. If the new text falls into a hole of the
+// file, a power cut can keep only the header, and the group is then unreadable.
+outcome<void> volume_group::allocate_metadata_area() {
+  std::unique_lock guard{mutex_};
+  const auto device = loop_.path;
+  guard.unlock();
+  if (std::ranges::count(disks(), device) == 0) return {};
+  auto rows = TRY(lvm_rows(run(lvm_report("pvs", "pe_start", device)), "pv"));
+  if (rows.size() != 1) return fail(fault::backend_failed, "LVM does not list the physical volume " + device);
+  std::lock_guard without_commands{metadata_mutex_};
+  return fill_holes_of_loop_file(place_, device, number_at(rows.front(), "pe_start"));
+}
+
 void volume_group::release() {
   std::lock_guard lock{mutex_};
   loop_ = {};
@@ -154,6 +167,7 @@ std::optional<mapped_device> volume_group::mapped(const std::string& volume) con
 outcome<std::string> volume_group::run(std::vector<std::string> words) {
   auto locked = lock_for_change(place_); // a pool that is only looked at has no directory
   auto lock = locked ? std::move(*locked) : unique_fd{};
+  std::shared_lock beside_other_commands{metadata_mutex_};
   if (is_degraded_) TRY(refresh_disks()); // the disk may be back
   auto before = disks();
   auto printed = run_lvm(words, before, lock.get(), is_degraded_);

@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <mutex>
+#include <shared_mutex>
 
 namespace troupe {
 
@@ -44,6 +45,8 @@ public:
   /// The name of the group on a disk or in the loop file; empty if there is none.
   outcome<std::string> name_on(const std::string& source);
   outcome<void> create(const config_map& config, const std::string& tag);
+  /// Makes the group's metadata safe from power cuts, if it is in the pool's loop file.
+  outcome<void> allocate_metadata_area();
   /// Lets go of the loop device, which ends with the last active volume.
   void release();
 
@@ -78,6 +81,7 @@ private:
 
   const pool_place place_;
   std::atomic<bool> is_degraded_ = false;
+  std::shared_mutex metadata_mutex_; // LVM's commands share it
   mutable std::mutex mutex_;
   std::string name_, uuid_;
   std::vector<std::string> disks_;
