@@ -234,6 +234,20 @@ class Pools(CephTest, Api):
         self.assertEqual(ceph.images("theirs"), {"custom_default_data"})
         self.assertNotIn("troupe", ceph.tool("rados", "--pool", "theirs", "ls"))
 
+    def test_a_pool_is_deleted_while_another_member_removes_one_of_its_images(self):
+        self.must("POST", POOLS, self.pool("stays"))
+        self.must("POST", POOLS, self.pool("goes", source="stays", **{"ceph.osd.force_reuse": "true"}))
+        self.must("POST", f"{POOLS}/goes/volumes/custom", {"name": "v", "config": {"size": "32MiB"}})
+        eventually(lambda: "custom_default_v" in ceph.images("stays"), "its name")
+        claim = "removal/zombie_troupe_" + json.loads(ceph.tool("rbd", "info", "--format", "json", "stays/custom_default_v"))["id"]
+        ceph.tool("rados", "--pool", "stays", "setomapval", "troupe.catalog", claim, f"another {int(time.time()) + 3600}")
+        self.must("DELETE", f"{POOLS}/goes/volumes/custom/v")
+        self.must("DELETE", f"{POOLS}/goes")
+        self.assertIn(claim.removeprefix("removal/"), ceph.images("stays"))
+        ceph.tool("rados", "--pool", "stays", "rmomapkey", "troupe.catalog", claim)
+        self.must("DELETE", f"{POOLS}/stays")
+        self.assertNotIn("stays", ceph.command("osd", "pool", "ls"))
+
     def test_a_pool_of_lxd_needs_force_reuse(self):
         self.existing("lxds")
         ceph.tool("rbd", "create", "--size", "0", "lxds/lxd_lxds")

@@ -250,7 +250,8 @@ outcome<bool> ceph_store::remove(const std::string& handle, const handle_test&) 
   TRY(std::move(removed));
   if (auto collected = collect(part->image); !collected) {
     needs_collecting_ = true; // the next attempt may no longer find the image's parents
-    return tl::unexpected{collected.error()};
+    const bool is_removed_by_another_member = collected.error().code == fault::busy;
+    if (!is_removed_by_another_member) return tl::unexpected{collected.error()};
   }
   return calls_->set({{part_key(handle), ""}}).map([] { return true; });
 }

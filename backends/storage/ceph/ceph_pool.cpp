@@ -226,17 +226,18 @@ outcome<void> ceph_store::close(const config_map&) {
 }
 
 // Every member erases its key before it looks for the others, so the last one finds none. Several may find none.
+// Only the last one collects images: before that, other members are removing theirs.
 outcome<void> ceph_store::leave_osd_pool(bool has_created) {
   auto name = calls_->site().pool;
-  TRY(collect_all());
   auto labels = TRY(calls_->scan(calls_->holder() + '/', labels_object));
   for (auto& [key, text] : labels) text.clear();
   if (!labels.empty()) TRY(calls_->set(labels, {}, labels_object));
   auto own = std::string{holder_prefix} + calls_->holder();
   if (!TRY(calls_->value_of(own)).empty()) TRY(calls_->set({{own, ""}}));
   if (!TRY(calls_->scan(std::string{holder_prefix})).empty()) return {};
+  if (auto all = TRY(calls_->scan("")); !all.empty() && !TRY(claim_last(*calls_, all))) return {};
+  TRY(collect_all());
   auto left = TRY(calls_->scan(""));
-  if (!left.empty() && !TRY(claim_last(*calls_, left))) return {};
   left.erase(last_key);
   has_created |= left.erase(created_key) > 0;
   if (left.erase(marked_key) > 0)
