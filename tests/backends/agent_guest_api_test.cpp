@@ -76,3 +76,14 @@ TEST_CASE("the guest API is reached through the agent, as long as there is a dae
     std::this_thread::sleep_for(std::chrono::milliseconds{50});
   CHECK_FALSE(std::filesystem::exists(inside));
 }
+
+TEST_CASE("the agent serves a guest API that listens only after the agent has connected", "[agent]") {
+  agent_world world{false};
+  auto inside = world.folder + "/lxd/sock";
+  std::filesystem::create_directory(world.folder + "/guest");
+  world.agent = std::make_unique<agent_process>(world.port->guest(), world.folder + "/lxd");
+  REQUIRE(world.heard.wait(1, 0));
+  CHECK(execute(*world.client, agent_command({"echo", "here"})).out == "here\n"); // the offer was sent before this
+  echo_api api{world.folder + "/guest"};
+  CHECK(ask(inside, "hello ") == "hello 1");
+}

@@ -45,8 +45,8 @@ class agent_clients {
 public:
   virtual ~agent_clients() = default;
   /// Connects to `socket`, and again whenever the agent goes away, until the client is dropped. The agent is shown the
-  /// guest API if that listens at `guest_api_path` in the same folder. `heard` is told when
-  /// an agent comes (true) and goes (false); it is called on the loop's thread and must not block.
+  /// guest API if the same folder has `guest_api_link`. `heard` is told when an agent comes (true) and goes (false);
+  /// it is called on the loop's thread and must not block.
   virtual std::shared_ptr<agent_client> open(const std::string& socket, std::function<void(bool)> heard) = 0;
 };
 std::unique_ptr<agent_clients> make_agent_clients();

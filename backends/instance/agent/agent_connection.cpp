@@ -6,6 +6,7 @@
 
 #include <cerrno>
 #include <chrono>
+#include <fcntl.h>
 #include <sys/inotify.h>
 
 namespace troupe::guest {
@@ -83,11 +84,12 @@ kj::Promise<void> agent_connection::arrival() {
   return kj::mv(way.promise);
 }
 
+// The link decides, and not the socket: after a restart of the daemon, the agent can be back before the API listens.
 void agent_connection::offer_guest_api() {
-  auto api = folder_of(socket_) + guest_api_path;
-  if (!session_ || ::access(api.c_str(), F_OK) != 0) return;
+  const auto link = folder_of(socket_) + '/' + guest_api_link;
+  if (!session_ || ::faccessat(AT_FDCWD, link.c_str(), F_OK, AT_SYMLINK_NOFOLLOW) != 0) return;
   auto request = session_->agent().serveGuestApiRequest();
-  request.setDoor(kj::heap<guest_api_door>(port(), std::move(api)));
+  request.setDoor(kj::heap<guest_api_door>(port(), folder_of(socket_) + guest_api_path));
   keep(request.send().ignoreResult()); // one that is too old has none
 }
 
