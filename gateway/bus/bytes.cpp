@@ -88,11 +88,12 @@ public:
     }
     auto type = names_a_volume(at_.names) ? schema::InstanceType::CONTAINER
                                           : type_of(at_.with().db.read(), at_.head->project, at_.name());
-    auto finish = [&driver = at_.with().driver(type), file = std::move(file_)]() -> outcome<bool> {
+    auto finish = [&driver = at_.with().driver(type), file = std::move(file_), ended = ended_]() -> outcome<bool> {
       if (auto done = driver.finish_write(*file); !done) return tl::unexpected{done.error()};
+      ended();
       return true;
     };
-    return on_thread(std::move(finish)).then([ended = ended_](bool) { ended(); });
+    return on_thread(std::move(finish)).ignoreResult();
   }
 
 private:

@@ -17,7 +17,7 @@ kj::Promise<void> send_stream(const place& at, std::shared_ptr<const unique_fd> 
 /// More than `most` bytes are refused (too_large).
 bus::ByteStream::Client receive_file(const place& at, std::shared_ptr<const unique_fd> file,
                                      std::function<void()> ended, uint64_t most = UINT64_MAX);
-/// The same of the instance or volume at `at`, whose files may hang.
+/// The same of the instance or volume at `at`, whose files may hang. `ended` runs on a thread that may block.
 bus::ByteStream::Client receive_inside(const place& at, std::shared_ptr<const unique_fd> file,
                                        std::function<void()> ended);
 

@@ -156,9 +156,11 @@ kj::Promise<void> screenshot(const call_ptr& c) {
 }
 
 kj::Promise<void> connect_sftp(const call_ptr& c) {
-  auto open = [](const located_root& root) {
-    return root.driver->serve_sftp(root).map(
-        [](unique_fd&& socket) { return std::make_shared<unique_fd>(std::move(socket)); });
+  auto open = [&with = c->with(), head = c->at.head, names = c->at.names](const located_root& root) {
+    return root.driver->serve_sftp(root).map([&](unique_fd&& socket) {
+      record_file_change(with, *head, names, "session");
+      return std::make_shared<unique_fd>(std::move(socket));
+    });
   };
   return with_root(c->at, file_access::write, open).then([c](std::shared_ptr<unique_fd>&& socket) {
     auto sits = std::make_shared<seat>(c->at, std::vector<std::string>{"0"});

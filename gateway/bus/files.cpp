@@ -14,8 +14,11 @@ std::string file_path_of(const call_ptr& c) {
   return out.front() == '/' ? out : "/" + out;
 }
 
-void tell(const place& at, std::string_view verb, const std::string& path) {
-  tell_file_event(at.with(), *at.head, at.names, verb, path);
+/// For a thread that may block.
+std::function<void()> change_recorder(const place& at, const char* verb, const std::string& path) {
+  return [&with = at.with(), head = at.head, names = at.names, verb, path] {
+    record_file_change(with, *head, names, verb, path);
+  };
 }
 
 using found_file = std::shared_ptr<file_info>;
@@ -59,7 +62,7 @@ file_write how_to_write(char type, const call_ptr& c) {
 using open_file = std::shared_ptr<const unique_fd>;
 
 kj::Promise<open_file> make_file(const call_ptr& c, const std::string& path, const file_write& how,
-                                 const file_permissions& modified = {}) {
+                                 const file_permissions& modified) {
   return with_root(c->at, file_access::write, [path, how, modified](const located_root& root) -> outcome<open_file> {
     TRY(set_file_permissions(*root.driver, root, path, modified));
     auto file = root.driver->write_file(root, path, how);
@@ -70,7 +73,13 @@ kj::Promise<open_file> make_file(const call_ptr& c, const std::string& path, con
 }
 
 kj::Promise<void> make(const call_ptr& c, const std::string& path, const file_write& how) {
-  return make_file(c, path, how).then([c, path](open_file&&) { tell(c->at, "pushed", path); });
+  auto create = [path, how,
+                 record = change_recorder(c->at, "pushed", path)](const located_root& root) -> outcome<bool> {
+    TRY(root.driver->write_file(root, path, how));
+    record();
+    return true;
+  };
+  return with_root(c->at, file_access::write, create).ignoreResult();
 }
 
 } // namespace
@@ -83,7 +92,7 @@ kj::Promise<void> read_file(const call_ptr& c) {
   auto path = file_path_of(c);
   return look_at(c, path).then([c, path](found_file&& info) -> kj::Promise<void> {
     if (info->type != 'f') refuse(fault::invalid, "Only a regular file has bytes to read");
-    tell(c->at, "retrieved", path);
+    tell_file_retrieved(c->with(), *c->at.head, c->at.names, path);
     show(c, *info);
     auto content = std::make_shared<const unique_fd>(std::move(info->content));
     if (info->streamed) return send_stream(c->at, content, parameter_of<bus::ByteStream>(c, "to"));
@@ -98,8 +107,7 @@ kj::Promise<void> write_file(const call_ptr& c) {
   auto modified =
       parameter_of<bool>(c, "modifyExisting") ? file_permissions{how.uid, how.gid, how.mode} : file_permissions{};
   return make_file(c, path, how, modified).then([c, path](open_file&& file) {
-    auto told = [at = c->at, path] { tell(at, "pushed", path); };
-    set_result(c, "to", receive_inside(c->at, file, told));
+    set_result(c, "to", receive_inside(c->at, file, change_recorder(c->at, "pushed", path)));
   });
 }
 
@@ -113,12 +121,12 @@ kj::Promise<void> make_link(const call_ptr& c) {
 
 kj::Promise<void> remove_file(const call_ptr& c) {
   auto path = file_path_of(c);
-  auto remove = [path](const located_root& root) -> outcome<bool> {
-    auto done = root.driver->remove_file(root, path);
-    if (!done) return tl::unexpected{done.error()};
+  auto remove = [path, record = change_recorder(c->at, "deleted", path)](const located_root& root) -> outcome<bool> {
+    TRY(root.driver->remove_file(root, path));
+    record();
     return true;
   };
-  return with_root(c->at, file_access::write, remove).then([c, path](bool) { tell(c->at, "deleted", path); });
+  return with_root(c->at, file_access::write, remove).ignoreResult();
 }
 
 } // namespace troupe::on_bus

@@ -170,8 +170,8 @@ std::string read_spool(const rest_request& from) {
   return out;
 }
 
-void tell(const rest_request& from, std::string_view verb, const std::string& path) {
-  tell_file_event(from.with(), *from.head, from.parameters, verb, path);
+void record_change(const rest_request& from, std::string_view verb, const std::string& path = {}) {
+  record_file_change(from.with(), *from.head, from.parameters, verb, path);
 }
 
 } // namespace
@@ -180,7 +180,7 @@ void get_file(const rest_request& from) {
   with_path(from, file_access::read, [from](const located_root& root, const std::string& path) {
     auto info = root.driver->read_file(root, path);
     if (!info) return reply_error(from, info.error());
-    if (from.http->method == "GET") tell(from, "retrieved", path);
+    if (from.http->method == "GET") tell_file_retrieved(from.with(), *from.head, from.parameters, path);
     send_file(from, path, std::move(*info));
   });
 }
@@ -200,7 +200,7 @@ void post_file(const rest_request& from) {
       if (auto done = copy(from.http->spool.get(), from.http->spool_size, file->get()); !done)
         return reply_error(from, done.error());
     if (auto done = root.driver->finish_write(*file); !done) return reply_error(from, done.error());
-    tell(from, "pushed", path);
+    record_change(from, "pushed", path);
     reply_sync(from, "{}");
   });
 }
@@ -208,7 +208,7 @@ void post_file(const rest_request& from) {
 void delete_file(const rest_request& from) {
   with_path(from, file_access::write, [from](const located_root& root, const std::string& path) {
     if (auto done = root.driver->remove_file(root, path); !done) return reply_error(from, done.error());
-    tell(from, "deleted", path);
+    record_change(from, "deleted", path);
     reply_sync(from, "{}");
   });
 }
@@ -224,6 +224,7 @@ void get_sftp(const rest_request& from) {
   with_root(from, file_access::write, [from](const located_root& root) {
     auto socket = root.driver->serve_sftp(root);
     if (!socket) return reply_error(from, socket.error());
+    record_change(from, "session");
     from.answer.hand_over("sftp", std::move(*socket));
   });
 }

@@ -34,7 +34,7 @@ outcome<void> serve_vm_disk(const rest_request& from, const located_root& root, 
   auto volume = TRY(writable_disk(from, root, device));
   auto sockets = TRY(make_socket_pair());
   auto session = TRY(disk_sync::open(volume.disk, std::move(sockets.ours)));
-  tell_file_event(from.with(), *from.head, from.parameters, "pushed", "disk:" + device);
+  record_file_change(from.with(), *from.head, from.parameters, "pushed", "disk:" + device);
   from.answer.hand_over("sftp", std::move(sockets.theirs));
   session->serve();
   return {};

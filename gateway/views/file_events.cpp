@@ -4,8 +4,26 @@
 #include "actors/messaging/commit.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/volume_records.hpp"
+#include "runtime/log.hpp"
 
 namespace troupe {
+namespace {
+
+batch file_event(const services& with, const header& head, const std::vector<std::string>& names, std::string_view verb,
+                 const std::string& path) {
+  const auto context = path.empty() ? config_map{} : config_map{{"path", path}};
+  if (!names_a_volume(names)) {
+    const auto& name = names.at(0);
+    auto action = "instance-file-" + std::string{verb};
+    return {{}, {}, {lifecycle_event(head, "instance", name, action, "/1.0/instances/" + name, context)}};
+  }
+  auto where = place_of(with.db.read(), head, names[0], names[2]);
+  auto event = lifecycle_event(head, "storage-volume", where.pool + "/custom/" + where.name,
+                               "storage-volume-file-" + std::string{verb}, where.url(), context);
+  return {{}, {}, {event}};
+}
+
+} // namespace
 
 void tell_instance_event(const services& with, const header& head, const std::string& instance, std::string_view action,
                          const std::string& below, const config_map& context) {
@@ -15,15 +33,16 @@ void tell_instance_event(const services& with, const header& head, const std::st
   post(with.find(role::store), propose{what});
 }
 
-void tell_file_event(const services& with, const header& head, const std::vector<std::string>& names,
-                     std::string_view verb, const std::string& path) {
-  config_map context{{"path", path}};
-  if (!names_a_volume(names))
-    return tell_instance_event(with, head, names.at(0), "instance-file-" + std::string{verb}, "", context);
-  auto where = place_of(with.db.read(), head, names[0], names[2]);
-  auto event = lifecycle_event(head, "storage-volume", where.pool + "/custom/" + where.name,
-                               "storage-volume-file-" + std::string{verb}, where.url(), context);
-  post(with.find(role::store), propose{batch{{}, {}, {event}}});
+void tell_file_retrieved(const services& with, const header& head, const std::vector<std::string>& names,
+                         const std::string& path) {
+  post(with.find(role::store), propose{file_event(with, head, names, "retrieved", path)});
+}
+
+// The change itself has been made, also if a full disk refuses its event.
+void record_file_change(const services& with, const header& head, const std::vector<std::string>& names,
+                        std::string_view verb, const std::string& path) {
+  if (auto stored = commit_and_wait(with, file_event(with, head, names, verb, path)); !stored)
+    log().warn("The event of a changed file was not stored: {}", stored.error().message);
 }
 
 void tell_image_event(const services& with, const header& head, const std::string& fingerprint,

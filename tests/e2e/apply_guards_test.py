@@ -12,7 +12,7 @@ from unittest import mock
 
 from https_e2e import RolesTest
 from identities import Identity
-from troupe_e2e import BIN, COMMAND_SECONDS, eventually
+from troupe_e2e import BIN, COMMAND_SECONDS, eventually, run
 
 VOLUMES, ZONES = "/1.0/storage-pools/default/volumes/custom", "/1.0/network-zones"
 TSIG_KEY = "bWFya2VyLXRzaWch"
@@ -113,6 +113,14 @@ class ApplyGuards(RolesTest):
             for name in ("used", "replaced"):
                 self.must("DELETE", f"{VOLUMES}/{name}?project=team")
             self.must("DELETE", "/1.0/projects/team")
+
+    def test_a_rollback_spares_a_volume_that_was_written_over_sftp(self):
+        (self.folder / "orders").write_text("kept")
+        with self.failing_apply(volumes("first", "uploaded", "unused")):
+            relay = f"{BIN / 'troupe'} --dir {self.daemon.dir} storage volume file sftp default uploaded"
+            run("sftp", "-b", "-", "-D", relay, env=self.daemon.env, stdin=f"put {self.folder / 'orders'} /orders\n")
+        self.assertFalse(self.exists(f"{VOLUMES}/unused"))
+        self.assertEqual(self.daemon.troupe("storage", "volume", "file", "pull", "default", "uploaded/orders", "-").stdout, "kept")
 
     def killed_apply(self, word):
         """Returns the name of the running instance that it has created, on a volume and a profile that it has created too."""

@@ -163,6 +163,7 @@ InstanceFilePushedContext = TypedDict("InstanceFilePushedContext", {"path": str}
 InstanceFilePushed = TypedDict("InstanceFilePushed", {"action": Literal["instance-file-pushed"], "source": str, "context": InstanceFilePushedContext})
 InstanceFileRetrievedContext = TypedDict("InstanceFileRetrievedContext", {"path": str}, total=False)
 InstanceFileRetrieved = TypedDict("InstanceFileRetrieved", {"action": Literal["instance-file-retrieved"], "source": str, "context": InstanceFileRetrievedContext})
+InstanceFileSession = TypedDict("InstanceFileSession", {"action": Literal["instance-file-session"], "source": str, "context": NoContext})
 InstanceHealedContext = TypedDict("InstanceHealedContext", {"from": str, "to": str}, total=False)
 InstanceHealed = TypedDict("InstanceHealed", {"action": Literal["instance-healed"], "source": str, "context": InstanceHealedContext})
 InstanceHealthy = TypedDict("InstanceHealthy", {"action": Literal["instance-healthy"], "source": str, "context": NoContext})
@@ -339,6 +340,7 @@ StorageVolumeFilePushedContext = TypedDict("StorageVolumeFilePushedContext", {"p
 StorageVolumeFilePushed = TypedDict("StorageVolumeFilePushed", {"action": Literal["storage-volume-file-pushed"], "source": str, "context": StorageVolumeFilePushedContext})
 StorageVolumeFileRetrievedContext = TypedDict("StorageVolumeFileRetrievedContext", {"path": str}, total=False)
 StorageVolumeFileRetrieved = TypedDict("StorageVolumeFileRetrieved", {"action": Literal["storage-volume-file-retrieved"], "source": str, "context": StorageVolumeFileRetrievedContext})
+StorageVolumeFileSession = TypedDict("StorageVolumeFileSession", {"action": Literal["storage-volume-file-session"], "source": str, "context": NoContext})
 StorageVolumeRenamedContext = TypedDict("StorageVolumeRenamedContext", {"old_name": str, "type": str}, total=False)
 StorageVolumeRenamed = TypedDict("StorageVolumeRenamed", {"action": Literal["storage-volume-renamed"], "source": str, "context": StorageVolumeRenamedContext})
 StorageVolumeRestoredContext = TypedDict("StorageVolumeRestoredContext", {"snapshot": str, "trash": str, "type": str}, total=False)
@@ -384,30 +386,30 @@ Lifecycle = Union[
     InstanceAgentStarted, InstanceAgentStopped, InstanceBackupCreated, InstanceBackupDeleted, InstanceBackupRenamed, InstanceBackupRetrieved,
     InstanceBackupStored, InstanceConsole, InstanceConsoleReset, InstanceConsoleRetrieved, InstanceCrashed, InstanceCreated, InstanceDeleted,
     InstanceDeletionForced, InstanceDevicePlugged, InstanceDeviceUnplugged, InstanceExec, InstanceExported, InstanceFileDeleted,
-    InstanceFilePushed, InstanceFileRetrieved, InstanceHealed, InstanceHealthy, InstanceImageUpdated, InstanceLogDeleted, InstanceLogRetrieved,
-    InstanceMetadataRetrieved, InstanceMetadataTemplateCreated, InstanceMetadataTemplateDeleted, InstanceMetadataTemplateRetrieved,
-    InstanceMetadataUpdated, InstanceMigrated, InstanceNetworkRepaired, InstanceOomKilled, InstancePanicked, InstancePaused, InstanceReady,
-    InstanceRebalancing, InstanceRebuilt, InstanceRenamed, InstanceRestartRequired, InstanceRestartUnneeded, InstanceRestarted,
-    InstanceRestored, InstanceResumed, InstanceShutdown, InstanceSnapshotCreated, InstanceSnapshotDeleted, InstanceSnapshotRenamed,
-    InstanceSnapshotUpdated, InstanceStartFailed, InstanceStarted, InstanceStarting, InstanceStateChanged, InstanceStopped,
-    InstanceUefiVarsUpdated, InstanceUnhealthy, InstanceUpdateRolledBack, InstanceUpdated, NetworkAclCreated, NetworkAclDeleted, NetworkAclHit,
-    NetworkAclRenamed, NetworkAclUpdated, NetworkAddressSetCreated, NetworkAddressSetDeleted, NetworkAddressSetRenamed,
-    NetworkAddressSetUpdated, NetworkCreated, NetworkDeleted, NetworkForwardCreated, NetworkForwardDeleted, NetworkForwardUpdated,
-    NetworkGatewayChanged, NetworkLoadBalancerBackendOffline, NetworkLoadBalancerBackendOnline, NetworkLoadBalancerCreated,
-    NetworkLoadBalancerDeleted, NetworkLoadBalancerUpdated, NetworkPeerCreated, NetworkPeerDeleted, NetworkPeerUpdated, NetworkRenamed,
-    NetworkRepaired, NetworkUpdated, NetworkZoneCreated, NetworkZoneDeleted, NetworkZoneRecordCreated, NetworkZoneRecordDeleted,
-    NetworkZoneRecordUpdated, NetworkZoneUpdated, PlacementGroupCreated, PlacementGroupDeleted, PlacementGroupRenamed, PlacementGroupUpdated,
-    ProfileCreated, ProfileDeleted, ProfileRenamed, ProfileUpdated, ProjectCreated, ProjectDeleted, ProjectDeletionForced, ProjectRenamed,
-    ProjectUpdated, ReplicationJobCreated, ReplicationJobDeleted, ReplicationJobFailed, ReplicationJobSucceeded, ReplicationJobUpdated,
-    ServerCertificateUpdated, SinkCreated, SinkDeadLettersDeleted, SinkDeadLettersResent, SinkDeleted, SinkTested, SinkUpdated,
-    StorageBucketCreated, StorageBucketDeleted, StorageBucketKeyCreated, StorageBucketKeyDeleted, StorageBucketKeyUpdated, StorageBucketUpdated,
-    StoragePoolAvailable, StoragePoolCreated, StoragePoolDeleted, StoragePoolFull, StoragePoolGrown, StoragePoolReadOnly, StoragePoolRepaired,
-    StoragePoolUnavailable, StoragePoolUpdated, StorageVolumeBackupCreated, StorageVolumeBackupDeleted, StorageVolumeBackupRenamed,
-    StorageVolumeBackupRetrieved, StorageVolumeBackupStored, StorageVolumeCreated, StorageVolumeDeleted, StorageVolumeExported,
-    StorageVolumeFileDeleted, StorageVolumeFilePushed, StorageVolumeFileRetrieved, StorageVolumeRenamed, StorageVolumeRestored,
-    StorageVolumeSnapshotCreated, StorageVolumeSnapshotDeleted, StorageVolumeSnapshotRenamed, StorageVolumeSnapshotUpdated,
-    StorageVolumeUpdated, TrashEntryCreated, TrashEntryDeleted, TrashEntryRestored, WarningAcknowledged, WarningDeleted, WarningRaised,
-    WarningReset, WarningResolved
+    InstanceFilePushed, InstanceFileRetrieved, InstanceFileSession, InstanceHealed, InstanceHealthy, InstanceImageUpdated, InstanceLogDeleted,
+    InstanceLogRetrieved, InstanceMetadataRetrieved, InstanceMetadataTemplateCreated, InstanceMetadataTemplateDeleted,
+    InstanceMetadataTemplateRetrieved, InstanceMetadataUpdated, InstanceMigrated, InstanceNetworkRepaired, InstanceOomKilled, InstancePanicked,
+    InstancePaused, InstanceReady, InstanceRebalancing, InstanceRebuilt, InstanceRenamed, InstanceRestartRequired, InstanceRestartUnneeded,
+    InstanceRestarted, InstanceRestored, InstanceResumed, InstanceShutdown, InstanceSnapshotCreated, InstanceSnapshotDeleted,
+    InstanceSnapshotRenamed, InstanceSnapshotUpdated, InstanceStartFailed, InstanceStarted, InstanceStarting, InstanceStateChanged,
+    InstanceStopped, InstanceUefiVarsUpdated, InstanceUnhealthy, InstanceUpdateRolledBack, InstanceUpdated, NetworkAclCreated,
+    NetworkAclDeleted, NetworkAclHit, NetworkAclRenamed, NetworkAclUpdated, NetworkAddressSetCreated, NetworkAddressSetDeleted,
+    NetworkAddressSetRenamed, NetworkAddressSetUpdated, NetworkCreated, NetworkDeleted, NetworkForwardCreated, NetworkForwardDeleted,
+    NetworkForwardUpdated, NetworkGatewayChanged, NetworkLoadBalancerBackendOffline, NetworkLoadBalancerBackendOnline,
+    NetworkLoadBalancerCreated, NetworkLoadBalancerDeleted, NetworkLoadBalancerUpdated, NetworkPeerCreated, NetworkPeerDeleted,
+    NetworkPeerUpdated, NetworkRenamed, NetworkRepaired, NetworkUpdated, NetworkZoneCreated, NetworkZoneDeleted, NetworkZoneRecordCreated,
+    NetworkZoneRecordDeleted, NetworkZoneRecordUpdated, NetworkZoneUpdated, PlacementGroupCreated, PlacementGroupDeleted, PlacementGroupRenamed,
+    PlacementGroupUpdated, ProfileCreated, ProfileDeleted, ProfileRenamed, ProfileUpdated, ProjectCreated, ProjectDeleted,
+    ProjectDeletionForced, ProjectRenamed, ProjectUpdated, ReplicationJobCreated, ReplicationJobDeleted, ReplicationJobFailed,
+    ReplicationJobSucceeded, ReplicationJobUpdated, ServerCertificateUpdated, SinkCreated, SinkDeadLettersDeleted, SinkDeadLettersResent,
+    SinkDeleted, SinkTested, SinkUpdated, StorageBucketCreated, StorageBucketDeleted, StorageBucketKeyCreated, StorageBucketKeyDeleted,
+    StorageBucketKeyUpdated, StorageBucketUpdated, StoragePoolAvailable, StoragePoolCreated, StoragePoolDeleted, StoragePoolFull,
+    StoragePoolGrown, StoragePoolReadOnly, StoragePoolRepaired, StoragePoolUnavailable, StoragePoolUpdated, StorageVolumeBackupCreated,
+    StorageVolumeBackupDeleted, StorageVolumeBackupRenamed, StorageVolumeBackupRetrieved, StorageVolumeBackupStored, StorageVolumeCreated,
+    StorageVolumeDeleted, StorageVolumeExported, StorageVolumeFileDeleted, StorageVolumeFilePushed, StorageVolumeFileRetrieved,
+    StorageVolumeFileSession, StorageVolumeRenamed, StorageVolumeRestored, StorageVolumeSnapshotCreated, StorageVolumeSnapshotDeleted,
+    StorageVolumeSnapshotRenamed, StorageVolumeSnapshotUpdated, StorageVolumeUpdated, TrashEntryCreated, TrashEntryDeleted, TrashEntryRestored,
+    WarningAcknowledged, WarningDeleted, WarningRaised, WarningReset, WarningResolved
 ]
 
 # The actions and context fields whose values are JSON text on the bus.
