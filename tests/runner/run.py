@@ -5,6 +5,7 @@ import fcntl
 import os
 import pathlib
 import re
+import signal
 import sys
 
 import selection
@@ -125,6 +126,7 @@ def run_due(runner: Runner, chosen: list[Suite], history: History, seconds: floa
 
 
 def print_list(options: argparse.Namespace, history: History, chosen: list[Suite]) -> None:
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # for `| head`
     if options.due is not None:
         sys.stdout.writelines(f"{name}\n" for name in due_names(history, chosen))
         return
