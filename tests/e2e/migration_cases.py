@@ -81,12 +81,12 @@ class Copies:
     def test_files_keep_what_they_are(self):
         name = self.name("kinds")
         self.near.lxc("launch", "busybox", name)
-        self.near.exec(name, "sh", "-c", "cd /root; echo x >a; ln a b; ln -s /etc/passwd c; mkfifo d; chown 7:8 a; chmod 4751 a; mkdir -p e/f; "
+        self.near.exec(name, "sh", "-ec", "cd /root; echo x >a; ln a b; ln -s /etc/passwd c; mkfifo d; chown 7:8 a; chmod 4751 a; mkdir -p e/f; "
                        "touch -d '2001-02-03 04:05:06' a; rm /etc/os-release; dd if=/dev/zero of=sparse bs=1 count=1 seek=50M 2>/dev/null")
         self.near.turn("stop", name, force=True)
         self.copy(name)
         self.far.turn("start", name)
-        inside = lambda daemon: daemon.exec(name, "sh", "-c", "cd /root; stat -c '%n %F %u:%g %a %h %s' a b c sparse; stat -c '%n %F %u:%g %a' d e e/f; stat -c %Y a; readlink c").stdout
+        inside = lambda daemon: daemon.exec(name, "sh", "-ec", "cd /root; stat -c '%n %F %u:%g %a %h %s' a b c sparse; stat -c '%n %F %u:%g %a' d e e/f; stat -c %Y a; readlink c").stdout
         self.near.turn("start", name)
         self.assertEqual(inside(self.far), inside(self.near))
         self.assertNotEqual(self.far.exec(name, "ls", "/etc/os-release", check=False).returncode, 0, "deleted above the image")

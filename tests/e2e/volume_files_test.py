@@ -168,7 +168,7 @@ class VolumeFiles(RolesTest):
 
         def events():
             history = (one["metadata"] for one in self.daemon.get("/1.0/events/history?entity=storage-volume/default/default/custom/data") if one["type"] == "lifecycle")
-            return {(one["action"], one["source"]) for one in history if one["context"].get("path") == "/a/file"}
+            return {(one["action"], one["source"]) for one in history if one.get("context", {}).get("path") == "/a/file"}
         eventually(lambda: len(events()) == 3, "the events")
         self.assertEqual(events(), {(f"storage-volume-file-{verb}", f"{VOLUMES}/data") for verb in ("pushed", "retrieved", "deleted")})
 
