@@ -291,7 +291,8 @@ constexpr config_key instance_rows[] = {
     {"systemd.credential*", forms::text, "", "Credentials for systemd", refused(of_incus)},
     {"ubuntu_pro.guest_attach", forms::text, "", "Ubuntu Pro", refused("Ubuntu Pro is not supported")},
     {"user.*", forms::text, "", "Free-form user data", live},
-    {"volatile.*", forms::text, "", "State kept by the server", live},
+    {"volatile.*", forms::text, "",
+     "State kept by the server. Only a NIC's hwaddr can be set or unset, and uuid.generation unset", live},
 };
 // clang-format on
 

@@ -61,6 +61,16 @@ outcome<void> check_architecture(schema::InstanceSpec::Reader is, const std::str
   return runnable_architecture(wanted, is.getType(), emulated).map([](const std::string&) {});
 }
 
+/// Whether a request with the config `sent` unsets this volatile key. Only a MAC address and a VM's generation ID can
+/// be unset. A PUT that omits the key unsets it only if it has the instance's UUID, as after a GET: many clients send
+/// no volatile keys at all.
+bool unsets_volatile(schema::UpdateInstance::Reader put, const config_map& sent, const config_map& own,
+                     const std::string& key) {
+  if (put.getRestore().size() > 0 || (is_servers_own(key) && key != qemu::generation_key)) return false;
+  if (sent.contains(key)) return get(sent, key).empty();
+  return !put.hasGiven() && sent.contains("volatile.uuid") && get(sent, "volatile.uuid") == get(own, "volatile.uuid");
+}
+
 spec_change read_change(const instance_data& me, schema::InstanceSpec::Reader is, schema::UpdateInstance::Reader put) {
   auto given = to_vector(put.getGiven());
   auto has = [&](std::string_view field) {
@@ -72,7 +82,8 @@ spec_change read_change(const instance_data& me, schema::InstanceSpec::Reader is
   out.description = text(has("description") ? put.getDescription() : is.getDescription());
   out.ephemeral = has("ephemeral") ? put.getEphemeral() : is.getEphemeral();
   auto profiles = has("profiles") ? put.getProfiles() : is.getProfiles(); // null: none
-  auto config = to_map(put.getConfig()), own = to_map(is.getConfig());
+  const auto sent = to_map(put.getConfig());
+  auto config = sent, own = to_map(is.getConfig());
   auto devices = to_map(put.getDevices());
   if (put.hasGiven()) {
     config.insert(own.begin(), own.end());
@@ -82,18 +93,16 @@ spec_change read_change(const instance_data& me, schema::InstanceSpec::Reader is
   // The server keeps its own state: what a client sends back of it, or makes up, is not taken, except a MAC it chooses.
   std::erase_if(config, [](auto& entry) { return entry.second.empty() || is_servers_own(entry.first); });
   for (auto& [key, value] : own)
-    if (key.starts_with("volatile.") ||
+    if ((key.starts_with("volatile.") && !unsets_volatile(put, sent, own, key)) ||
         (has_word("image.vm_layout image.vm_serials", key) && put.getRestore().size() == 0))
       config.try_emplace(key, value);
-  if (is.hasReplica() && !is.getReplica().getFailedOver())
-    keep_cloud_init_id(config, to_map(put.getConfig())); // that of its source
+  if (is.hasReplica() && !is.getReplica().getFailedOver()) keep_cloud_init_id(config, sent); // that of its source
   if (put.getRestore().size() > 0) {
-    auto restored = to_map(put.getConfig());
-    record_disk_idmap(config, get(restored, disk_idmap_key));
+    record_disk_idmap(config, get(sent, disk_idmap_key));
     config.erase("oci.dns.aliases"); // the snapshots of a copy have those of its original
     config.insert(own.extract("oci.dns.aliases"));
     if (is_application(config)) config.erase("volatile.base_image"); // imported snapshots lack it
-    if (restored.contains("volatile.base_image")) config["volatile.base_image"] = restored["volatile.base_image"];
+    if (sent.contains("volatile.base_image")) config["volatile.base_image"] = sent.at("volatile.base_image");
   }
   out.wanted = {me.project, me.name, me.type, to_vector(profiles), std::move(config), std::move(devices), me.id()};
   return out;

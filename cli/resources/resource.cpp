@@ -68,6 +68,22 @@ outcome<void> put(const resource& one, const json& wanted, const std::string& et
   return done ? outcome<void>{} : tl::unexpected{done.error()};
 }
 
+/// The server accepts any change of an instance's volatile keys, and ignores it for most of them.
+outcome<void> warn_of_ignored_keys(const resource& one, const json& before, const json& wanted) {
+  if (one.noun != "instance") return {};
+  auto value_in = [](const json& of, const std::string& key) {
+    return of.value("config", json::object()).value(key, "");
+  };
+  auto keys = before.value("config", json::object());
+  keys.update(wanted.value("config", json::object()));
+  for (const auto& [key, value] : keys.items()) {
+    if (!key.starts_with("volatile.") || value_in(wanted, key) == value_in(before, key)) continue;
+    if (value_in(TRY(read_version(one)).value, key) == value_in(before, key))
+      std::cerr << "Warning: " << printable(key) << " is unchanged, because only the server sets it\n";
+  }
+  return {};
+}
+
 /// After a mistake in an editor: whether the user wants to go on with his text.
 bool edits_again(const error& mistake) {
   if (!isatty(STDIN_FILENO)) return false;
@@ -97,7 +113,8 @@ outcome<void> change_resource(const resource& one, const resource_change& change
     TRY(change(after));
     if (after == before) return {};
     auto done = put(one, after, present.etag);
-    if (done || done.error().code != fault::precondition || left == 0) return done;
+    if (done) return warn_of_ignored_keys(one, before, after);
+    if (done.error().code != fault::precondition || left == 0) return done;
   }
 }
 

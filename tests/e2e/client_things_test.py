@@ -106,6 +106,30 @@ class ClientThingsTest(DaemonTest):
         self.t("config", "unset", "core.trust_password")
         self.t("config", "unset", "user.site")
 
+    def test_unsetting_a_mac_address_gives_a_new_one(self):
+        name, key = self.daemon.launch("mac"), "volatile.eth0.hwaddr"
+        self.addCleanup(self.daemon.delete, name)
+        url = f"/1.0/instances/{name}"
+        seen = [self.daemon.get(url)["config"][key]]
+        self.daemon.must("PUT", url, {**self.daemon.get(url), "config": {}})
+        self.daemon.must("PATCH", url, {"config": {"volatile.uuid": self.daemon.get(url)["config"]["volatile.uuid"]}})
+        self.assertEqual(self.daemon.get(url)["config"][key], seen[0], "these requests do not unset it")
+        for unset in (lambda: self.assertEqual(self.daemon.troupe("config", "unset", name, key).stderr, ""),
+                      lambda: self.daemon.lxc("config", "unset", name, key),
+                      lambda: self.daemon.must("PATCH", url, {"config": {key: ""}})):
+            unset()
+            self.daemon.turn("restart", name, force=True)
+            address = self.daemon.exec(name, "cat", "/sys/class/net/eth0/address").stdout.strip()
+            self.assertEqual(self.daemon.get(url)["config"][key], address)
+            self.assertNotIn(address, seen)
+            seen.append(address)
+
+    def test_an_ignored_change_of_a_volatile_key_is_reported(self):
+        before = self.t("config", "get", self.c1, "volatile.uuid")
+        for verb, argument in (("unset", "volatile.uuid"), ("set", "volatile.uuid=6f1c2a9e-0000-4000-8000-000000000000")):
+            self.assertIn("volatile.uuid is unchanged", self.daemon.troupe("config", verb, self.c1, argument).stderr)
+            self.assertEqual(self.t("config", "get", self.c1, "volatile.uuid"), before)
+
     def test_text_as_people_save_it(self):
         self.t("profile", "create", "saved")
         self.addCleanup(self.t, "profile", "delete", "saved")
