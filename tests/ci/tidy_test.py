@@ -35,7 +35,7 @@ class TidyTest(unittest.TestCase):
         self.git("commit", "-m", "x")
 
     def expect(self, status, text, *options):
-        done = subprocess.run([SCRIPT, *options], cwd=self.root, capture_output=True, text=True, env={**os.environ, "CI": "", "XDG_CACHE_HOME": str(self.root / "cache")})
+        done = subprocess.run([SCRIPT, *options], cwd=self.root, capture_output=True, text=True, env={**os.environ, "CI": "", "TROUPE_BASE": "", "XDG_CACHE_HOME": str(self.root / "cache")})
         self.assertIn(text, done.stdout, done.stderr)
         self.assertEqual(done.returncode, status)
 
