@@ -111,12 +111,16 @@ class ClientThingsTest(DaemonTest):
         self.addCleanup(self.daemon.delete, name)
         url = f"/1.0/instances/{name}"
         seen = [self.daemon.get(url)["config"][key]]
-        self.daemon.must("PUT", url, {**self.daemon.get(url), "config": {}})
-        self.daemon.must("PATCH", url, {"config": {"volatile.uuid": self.daemon.get(url)["config"]["volatile.uuid"]}})
+
+        def change(method, body):
+            self.assertEqual(self.daemon.outcome(method, url, body), (200, ""))
+
+        change("PUT", {**self.daemon.get(url), "config": {}})
+        change("PATCH", {"config": {"volatile.uuid": self.daemon.get(url)["config"]["volatile.uuid"]}})
         self.assertEqual(self.daemon.get(url)["config"][key], seen[0], "these requests do not unset it")
         for unset in (lambda: self.assertEqual(self.daemon.troupe("config", "unset", name, key).stderr, ""),
                       lambda: self.daemon.lxc("config", "unset", name, key),
-                      lambda: self.daemon.must("PATCH", url, {"config": {key: ""}})):
+                      lambda: change("PATCH", {"config": {key: ""}})):
             unset()
             self.daemon.turn("restart", name, force=True)
             address = self.daemon.exec(name, "cat", "/sys/class/net/eth0/address").stdout.strip()
