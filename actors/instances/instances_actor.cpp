@@ -128,11 +128,51 @@ void release(const instances_ptr& all, const std::string& key) {
   all->reserved.erase(key);
 }
 
+// A running instance is watched from the moment on that it has a record.
+void watch_if_running(const instances_ptr& all, const std::string& key) {
+  auto records = all->with.db.read();
+  auto status = load<schema::InstanceStatus>(records, table::statuses, key);
+  auto spec = load<schema::InstanceSpec>(records, table::instances, key);
+  if (!spec || !status || status->read([](auto s) { return s.getMonitor() == 0; }) || all->active.find(key)) return;
+  auto [project, name] = split_key(key);
+  activate(all, project, name);
+  ask<void>(all->self, all->with.find(role::doors),
+            open_guest{project, name, spec->read([](auto s) { return s.getId(); })}, [](const outcome<void>&) {});
+}
+
+void end_creation(const instances_ptr& all, const std::string& operation, bool succeeded) {
+  const auto creation = all->creating.extract(operation);
+  if (!creation) return;
+  release(all, creation.mapped());
+  if (succeeded) watch_if_running(all, creation.mapped());
+}
+
+/// A client can read the end of an operation from the database before this actor is told of it. Returns whether that
+/// has happened, so that a name or a part of a project's limits has just become free.
+bool end_finished_creations(const instances_ptr& all) {
+  std::map<std::string, bool> finished;
+  for (const auto& [operation, instance] : all->creating) {
+    const auto record = load<schema::Operation>(all->with.db.read(), table::operations, operation);
+    if (!record || !is_over(state_of(*record))) continue;
+    finished[operation] = state_of(*record) == schema::Operation::State::SUCCEEDED;
+  }
+  for (const auto& [operation, succeeded] : finished) end_creation(all, operation, succeeded);
+  return !finished.empty();
+}
+
+outcome<void> check_not_reserved(const instances_ptr& all, const std::string& key) {
+  if (all->reserved.contains(key)) end_finished_creations(all);
+  if (all->reserved.contains(key)) return fail(fault::already_exists, being_created_error);
+  return {};
+}
+
 outcome<void> grant(const instances_ptr& all, const std::string& project, const std::string& name,
                     const project_use& most) {
   auto first = all->unaccounted.lower_bound(project + "/");
   if (first != all->unaccounted.end() && first->starts_with(project + "/"))
     return fail(fault::busy, "An earlier instance creation in this project has not finished; try again");
+  auto granted = all->claims.grant(all->with.db.read(), project, name, most);
+  if (granted || !end_finished_creations(all)) return granted;
   return all->claims.grant(all->with.db.read(), project, name, most);
 }
 
@@ -140,7 +180,7 @@ outcome<void> grant(const instances_ptr& all, const std::string& project, const 
 outcome<void> grant(const instances_ptr& all, const claim_use& wanted) {
   auto instance = text(wanted->getInstance()), by = text(wanted->getBy());
   bool moves = instance != by;
-  if (moves && all->reserved.count(instance)) return fail(fault::already_exists, being_created_error);
+  if (moves) TRY(check_not_reserved(all, instance));
   auto [project, name] = split_key(instance);
   auto granted = grant(all, project, name, wanted.most());
   if (!granted || !moves) return granted;
@@ -171,10 +211,14 @@ std::optional<to_instance> refreshed_by(const instances_ptr& all, const envelope
 void create(const instances_ptr& all, outcome<std::shared_ptr<saga>> plan, const sure_promise& promise) {
   if (!plan) return promise.deliver(plan.error());
   auto key = (*plan)->entity.substr((*plan)->entity.find('/') + 1);
-  if (all->reserved.count(key)) return promise.deliver(error{fault::already_exists, being_created_error});
+  if (auto is_free = check_not_reserved(all, key); !is_free) return promise.deliver(is_free.error());
   if (auto& claim = (*plan)->claim) {
     auto [project, name] = split_key(key);
     if (auto granted = grant(all, project, name, *claim); !granted) return promise.deliver(granted.error());
+  }
+  if ((*plan)->head->plan) { // a dry run must not make a real request fail
+    release(all, key);
+    return ask_for(promise, all->self, all->with.find(role::operations), begin_saga{*plan});
   }
   all->reserved.insert(key);
   (*plan)->owner = all->self;
@@ -262,18 +306,6 @@ void find_processes(const instances_ptr& all, const step_act& act, const step_pr
         return step_done{result};
       },
       [promise](const outcome<step_done>& done) { answer(promise, done); });
-}
-
-// A running instance is watched from the moment on that it has a record.
-void watch_if_running(const instances_ptr& all, const std::string& key) {
-  auto records = all->with.db.read();
-  auto status = load<schema::InstanceStatus>(records, table::statuses, key);
-  auto spec = load<schema::InstanceSpec>(records, table::instances, key);
-  if (!spec || !status || status->read([](auto s) { return s.getMonitor() == 0; }) || all->active.find(key)) return;
-  auto [project, name] = split_key(key);
-  activate(all, project, name);
-  ask<void>(all->self, all->with.find(role::doors),
-            open_guest{project, name, spec->read([](auto s) { return s.getId(); })}, [](const outcome<void>&) {});
 }
 
 // What an instance leaves outside of its volume: logs, its name in DHCP and DNS, its lease.
@@ -408,13 +440,7 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
         };
         on_blocking_thread(all->self, all->with, stop, [](const outcome<void>&) {});
       },
-      [all](const operation_ended& over) {
-        auto at = all->creating.find(over.id());
-        if (at == all->creating.end()) return;
-        release(all, at->second);
-        if (over->getSucceeded()) watch_if_running(all, at->second);
-        all->creating.erase(at);
-      },
+      [all](const operation_ended& over) { end_creation(all, over.id(), over->getSucceeded()); },
       [all](const host_changed&) {
         for (auto& [name, child] : all->active.all()) send(all->self, child, host_changed{});
       },

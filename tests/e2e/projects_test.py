@@ -282,6 +282,19 @@ class ProjectsTest(DaemonTest):
         self.daemon.outcome("DELETE", f"/1.0/instances/{self.names('ten')[0]}?project=ten")
         self.assertEqual(self.create("ten", "again"), (200, ""))
 
+    def test_dry_runs_take_neither_a_name_nor_a_part_of_a_limit(self):
+        self.sharing("one", "limits.instances=1")
+
+        def create_or_plan(number):
+            if number == 0:
+                return [(self.create("one", "c0"), self.daemon.outcome("DELETE", "/1.0/instances/c0?project=one")) for _ in range(30)]
+            body = {"name": f"c{number % 2}", "source": {"type": "none"}, "devices": self.root}
+            for _ in range(100):
+                self.daemon.request("POST", "/1.0/instances?project=one&plan=true", body)
+            return None
+
+        self.assertIn([((200, ""), (200, ""))] * 30, self.crowd(5, create_or_plan))
+
     def test_memory_is_shared_out_exactly_by_parallel_changes(self):
         self.sharing("mem", "limits.memory=100MiB")
         self.assertEqual(self.create("mem", "no-key")[0], 400)
