@@ -20,8 +20,8 @@ class SlowDisk(DaemonTest):
         self.addCleanup(run, "umount", place)
         return place
 
-    def test_a_forced_stop_waits_for_the_kernel_to_write(self):
-        """The last user of an overlay syncs the whole file system below it."""
+    def test_a_forced_stop_neither_fails_nor_loses_data(self):
+        """The last user of an overlay syncs the whole file system below it. The stop waits for that only if overlays have an index."""
         disk = self.file_system(self.daemon.home, "512M")
         pool = self.file_system(disk, "256M")
         self.daemon.lxc("storage", "create", "slow", "dir", f"source={pool}")
@@ -29,14 +29,17 @@ class SlowDisk(DaemonTest):
         name = self.daemon.launch("slow", "busybox", "--storage", "slow")
         self.addCleanup(self.daemon.delete, name)
         self.daemon.exec(name, "sh", "-c", "echo unwritten >/note")
+        has_index = pathlib.Path("/sys/module/overlay/parameters/index").read_text().startswith("Y")
         run("fsfreeze", "--freeze", disk)
         try:
             stop = self.daemon.request("PUT", f"/1.0/instances/{name}/state", {"action": "stop", "force": True})[1]["operation"]
             time.sleep(30)
-            self.assertEqual(self.daemon.get(stop)["status"], "Running")
+            self.assertEqual(self.daemon.get(stop)["status"], "Running" if has_index else "Success")
         finally:
             run("fsfreeze", "--unfreeze", disk)
         self.assertEqual((self.daemon.get(f"{stop}/wait")["err"], self.daemon.status(name)), ("", "Stopped"))
+        self.daemon.turn("start", name)
+        self.assertEqual(self.daemon.exec(name, "cat", "/note").stdout, "unwritten\n")
 
 
 if __name__ == "__main__":
