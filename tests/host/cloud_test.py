@@ -19,7 +19,8 @@ NETWORK = {"lan.netdev": "[NetDev]\nName=lan\nKind=dummy",
            "gateway.network": f"[Match]\nName=gateway\n[Link]\nRequiredForOnline=no\n[Network]\nConfigureWithoutCarrier=yes\nAddress={GATEWAY}/24"}
 PRESEED = {"initiator_address": ADDRESS, "session_passphrase": "one two three", "ceph": {"cephfs": True}, "ovn": OVN,
            "systems": [{"name": "m1", "address": ADDRESS, "ovn_uplink_interface": "ext", "storage": {"local": {"path": "/dev/vdc"}, "ceph": [{"path": "/dev/vdd"}]}}]}
-SERVICES = "pgrep --full '^/usr/s?bin/.*=/var/lib/troupe/cloud/' || true"
+# Only the servers: the daemon also runs short-lived clients with the cloud's keys.
+SERVICES = "pgrep --list-name --full '^/usr/s?bin/(ceph-|ovn-northd|ovsdb-server).*=/var/lib/troupe/cloud/' || true"
 
 
 def write_newer_release(packages, repository):
@@ -52,8 +53,9 @@ class WithSystemd(RealHostTest):
     def get(self, path):
         return json.loads(self.troupe(f"query '{path}'"))
 
-    def pids(self):
-        return set(self.host.run(SERVICES).split())
+    def services(self):
+        """Pairs of a PID and a program."""
+        return {tuple(line.split()) for line in self.host.run(SERVICES).splitlines()}
 
     def await_success(self, script):
         def succeeds():
@@ -84,19 +86,19 @@ class WithSystemd(RealHostTest):
         self.assertEqual(self.host.run("ovs-appctl dpctl/dump-dps"), "system@ovs-system")
 
     def test_3_the_services_outlive_the_daemon(self):
-        before = self.pids()
-        self.assertEqual(len(before), 7)
+        before = self.services()
+        self.assertCountEqual([program for _, program in before], "ceph-mds ceph-mgr ceph-mon ceph-osd ovn-northd ovsdb-server ovsdb-server".split())
         self.host.run("systemctl restart troupe", seconds=SECONDS)
         self.assert_works()
-        self.assertEqual(self.pids(), before)
+        self.assertEqual(self.services(), before)
 
     def test_4_apt_upgrades_the_daemon_that_runs_the_upgrade(self):
         self.host.run("echo 'deb [trusted=yes] file:/mnt/newer ./' >/etc/apt/sources.list; rm -f /etc/apt/sources.list.d/*")
-        before, init = self.pids(), self.get("/1.0/instances/web/state")["pid"]
+        before, init = self.services(), self.get("/1.0/instances/web/state")["pid"]
         self.troupe("cloud upgrade --yes")
         self.assertRegex(self.host.run("dpkg-query --show --showformat '${db:Status-Status} ${Version}' troupe"), r"^installed .*\+newer$")
         self.assert_works()
-        self.assertEqual((len(self.pids()), self.pids() & before), (len(before), set()))
+        self.assertEqual((len(self.services()), self.services() & before), (len(before), set()))
         self.assertEqual(self.get("/1.0/instances/web/state")["pid"], init)
 
     def test_5_everything_returns_after_a_reboot(self):
@@ -108,7 +110,7 @@ class WithSystemd(RealHostTest):
         self.host.run("troupe delete --force web; troupe storage volume delete remote-fs shared", seconds=SECONDS)
         self.troupe("cloud init --undo --yes")
         self.await_success("troupe query /1.0 | grep '\"server_clustered\": *false'")
-        self.assertEqual((self.pids(), self.get("/1.0/storage-pools")), (set(), []))
+        self.assertEqual((self.services(), self.get("/1.0/storage-pools")), (set(), []))
         self.assertEqual(self.host.run("wipefs /dev/vdc /dev/vdd; ls /sys/bus/rbd/devices; findmnt -t ceph || true"), "")
         self.assertNotIn("ovn-remote", self.host.run("systemctl is-active ovs-vswitchd ovn-controller; ovs-vsctl get Open_vSwitch . external_ids"))
 
