@@ -64,6 +64,7 @@ set_tests_properties(declared_suites PROPERTIES ENVIRONMENT TROUPE_BIN=${CMAKE_R
 foreach(name lint_rules lint_wording lint_manual lint_tidy lint_changes runner dev_script deadline passes declared_suites)
   troupe_covers(${name} dev .ci/ tests/ci/ tests/runner/ tests/support/deadline.py)
 endforeach()
+troupe_covers(declared_suites tests/claims.toml tests/suites.cmake tests/host/suites.cmake)
 
 # What only tests need is not in the shipped daemon; see docs/internals/fault-injection.md.
 add_library(test_points OBJECT hooks/test_points.cpp)

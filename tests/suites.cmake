@@ -6,7 +6,7 @@
 #   ALONE        nothing else runs meanwhile
 #   BLOCKS_SYNC  it cuts or freezes a disk or Ceph, so that the sync() of any container hangs. Only emulated hosts run beside it
 #   HOST         it runs in an emulated host of this variant; see host/host_image.py
-#   COVERS       it is due when a path with such a beginning changes, its script, or a file that the script uses
+#   COVERS       it is due when a path with such a beginning changes, its script, or a module that the script uses
 #   FEATURE      CI always runs it, as the main path of that feature
 #   SCRIPT, CASES, ENVIRONMENT  another script, only these classes or cases, and variables
 #   PART_OF      it is left out when that suite runs, which has all its cases. Without a script of its own, it has that suite's
@@ -37,6 +37,7 @@ suite(cloud extended FEATURE "the cloud" SECONDS 190 BLOCKS_SYNC COVERS ${cloud}
 suite(host_smoke extended FEATURE "the packages on an emulated host" SECONDS 620 LIMIT 2400 HOST plain COVERS packaging/)
 
 suite(cloud_disks basic SECONDS 230 LIMIT 1800 CASES OneServer)
+suite(released basic COVERS tests/data/)
 suite(cgroup2 basic PART_OF host_kernel_features)
 suite(data_safety basic ALONE) # a mount namespace of another test would keep the disk of a deleted pool busy
 foreach(name actor_kill apply_kill backups bus bus_tls cluster_faults lifecycle migrate networks remote_images replication resource_contract

@@ -1,13 +1,15 @@
 """The table of passes: what is recorded, what is due, what the manual claims, and the copy that such runs test."""
 
 import dataclasses
+import os
+import shutil
 import signal
 import subprocess
 import sys
 import unittest
 
-from runner_fixture import RunnerCase  # first: it extends the module path
-from passes import read_passes, write_passes
+from runner_fixture import PRINT_SUMMARY, RUNNER, RunnerCase  # first: it extends the module path
+from passes import Pass, read_passes, write_passes
 from sources import list_files, mirror
 
 CLAIMS = """[storage]
@@ -25,8 +27,11 @@ class PassesTest(RunnerCase):
         self.table = self.root / "tests/passes.tsv"
         self.write({"zfs/driver": "", "lvm/driver": "", "tests/claims.toml": CLAIMS})
         self.first_commit = self.commit()
-        for name, seconds in (("zfs", 1), ("lvm", 2)):
-            self.add(name, f"! grep bug ../{name}/driver", f"COST {seconds} LABELS covers={name}/")
+        for name, seconds, level in (("zfs", 1, "basic"), ("lvm", 2, "long")):
+            self.add(name, f"! grep bug ../{name}/driver", f'COST {seconds} LABELS "covers={name}/;level={level}"')
+
+    def begin(self, *options, **variables):
+        return super().begin("--levels", "basic,long", *options, **variables)
 
     def run_due(self, *options, minutes=1, **variables):
         return self.finish(self.begin("--record", self.root, "--due", str(minutes), *options, **variables))
@@ -66,7 +71,7 @@ class PassesTest(RunnerCase):
                 self.assertEqual(self.due(), [])
 
     def test_a_suite_covers_what_its_script_uses(self):
-        self.write({"tests/host/disk_test.py": 'import helper  # run_inside("e2e/inner_test.py"), "docs/disks.md"\nprint("ran")\n',
+        self.write({"tests/host/disk_test.py": 'import helper  # run_inside("e2e/inner_test.py"), "docs/disks.md"\n' + PRINT_SUMMARY,
                     "tests/host/helper.py": "import base\n", "tests/host/base.py": "", "tests/e2e/inner_test.py": "", "docs/disks.md": ""})
         with (self.build / "CTestTestfile.cmake").open("a") as out:
             out.write(f"add_test(disk {sys.executable} -B {self.root}/tests/host/disk_test.py --verbose)\n")
@@ -78,7 +83,7 @@ class PassesTest(RunnerCase):
 
     def test_a_suite_does_not_cover_what_only_other_cases_of_its_script_use(self):
         methods = "".join(f'    def test_{name}(self):\n        ran()\n\n        run_inside("host/{name}_cases.py")\n\n' for name in ("thin", "thick"))
-        self.write({"tests/host/disk_test.py": f'class Host:\n{methods}\nprint("ran")\n', "tests/host/thin_cases.py": "", "tests/host/thick_cases.py": ""})
+        self.write({"tests/host/disk_test.py": f"class Host:\n{methods}\n{PRINT_SUMMARY}", "tests/host/thin_cases.py": "", "tests/host/thick_cases.py": ""})
         with (self.build / "CTestTestfile.cmake").open("a") as out:
             for name, case in (("thin", "Host.test_thin"), ("both", "Host")):
                 out.write(f"add_test({name} {sys.executable} -B {self.root}/tests/host/disk_test.py --verbose {case})\n")
@@ -121,7 +126,41 @@ class PassesTest(RunnerCase):
     def test_a_suite_that_does_not_fit_is_named(self):
         self.add("huge", "true", "COST 61")
         self.assertEqual(self.run_due(), (0, {"huge": "not run", "lvm": "passed", "zfs": "passed"}))
-        self.assertRegex(self.output, "huge .* still due")
+        self.assertRegex(self.output, "huge .* still due; needs 2 min")
+        self.assertEqual(self.run_due("--match", "huge"), (1, {"huge": "not run"}))
+
+    def test_a_part_of_a_suite_runs_and_gets_no_row(self):
+        self.add("part", "true", "COST 1 LABELS part_of=zfs")
+        self.assertEqual(self.run_due("--match", "part"), (0, {"part": "passed"}))
+        self.assertEqual(read_passes(self.table), {})
+
+    def test_a_skipped_case_withdraws_the_claim_unless_it_is_harmless(self):
+        self.run_due()
+        self.write({"tests/claims.toml": 'harmless_skips = ["needs a tape"]\n' + CLAIMS + 'tested."on nothing" = []'})
+        for reasons, tested in (("needs a tape drive", "on ZFS; on both"), ("needs a tape drive; needs two disks", "on ZFS")):
+            self.change_pass("lvm", skipped=f"2 skipped: {reasons}")
+            self.run_due("--match", "zfs")
+            self.assertEqual(self.claims()[0], tested)
+
+    def test_mistakes_in_the_table_or_the_claims_are_named_before_a_suite_runs(self):
+        for path, text, error in (("tests/passes.tsv", "#\n#\n<<<<<<< HEAD\n", "passes.tsv, which is not a row of the table: <<<"),
+                                  ("tests/claims.toml", CLAIMS.replace("zfs", "ufs"), "names 'ufs', which matches no suite")):
+            self.write({"tests/passes.tsv": "", path: text})
+            self.assertEqual((self.run_due(), self.started()), ((1, {}), []))
+            self.assertRegex(self.output, f"^Error: .*{error}")
+
+    def test_a_merge_of_two_tables_needs_no_help_and_keeps_a_failure(self):
+        shutil.copy(RUNNER.parents[1] / ".gitattributes", self.root)
+        self.run_due()
+        base = self.commit()
+        self.change_pass("zfs", failed_at=base)
+        failed = self.commit()
+        self.git("checkout", base)
+        self.change_pass("zfs", date="2999-01-01")
+        self.change_pass("lvm", date="2999-01-01")
+        self.commit()
+        self.git("merge", "--no-edit", failed)
+        self.assertEqual((self.due(), read_passes(self.table)["lvm"].date), (["zfs"], "2999-01-01"))
 
     def test_a_run_with_other_rounds_or_without_the_option_is_not_recorded(self):
         self.run_due(TROUPE_ROUNDS="1")
@@ -129,23 +168,37 @@ class PassesTest(RunnerCase):
         self.finish(self.begin())
         self.assertEqual((len(self.started()), self.due()), (4, ["lvm", "zfs"]))
 
-    def test_a_run_of_all_resumes_after_other_files_have_changed(self):
-        self.add("slow", "test -e waits && exit; trap 'exit 1' INT; : >waits; while :; do sleep 0.05; done", "COST 0.5")
+    def interrupt_a_run_of_all(self):
+        self.add("slow", "test -e waits && exit; trap 'exit 1' INT; : >waits; while :; do sleep 0.05; done", "COST 0.5 LABELS level=long")
         process = self.begin("--record", self.root)
         self.await_suite(process)
         process.send_signal(signal.SIGINT)
-        self.assertEqual((self.finish(process)[0], self.started(), self.due()), (130, ["lvm", "zfs", "slow"], ["slow"]))
-        self.write({"zfs/driver": "better", "README.md": "", "build/bin/trouped": ""})
-        self.assertEqual((self.finish(self.begin("--record", self.root))[0], self.started()), (0, ["zfs", "slow"]))
+        self.assertEqual((self.finish(process)[0], self.started(), self.due()), (130, ["zfs", "lvm", "slow"], ["slow"]))
+
+    def resume(self):
+        return self.finish(self.begin("--record", self.root))[0], self.started()
+
+    def test_only_the_pass_of_a_long_suite_outlasts_a_change_of_other_files(self):
+        self.interrupt_a_run_of_all()
+        self.write({"README.md": "", "build/bin/trouped": ""})
+        self.assertEqual(self.resume(), (0, ["zfs", "slow"]))
+
+    def test_a_resumed_run_repeats_the_passes_that_the_table_has_lost(self):
+        self.interrupt_a_run_of_all()
+        self.change_pass("zfs", failed_at=self.first_commit)
+        self.assertEqual(self.resume(), (0, ["zfs", "slow"]))
 
     def test_a_pass_is_for_the_copy_that_was_tested(self):
         copy = self.build / "copy"
         mirror(self.root, copy)
-        self.write({"zfs/driver": "edited meanwhile"})
+        self.write({"zfs/driver": "edited meanwhile", "tests/claims.toml": CLAIMS + "# edited meanwhile"})
+        write_passes(self.table, {"pulled": Pass("2020-01-01", self.first_commit, "g++", 1, "0")})
         checkout, self.root = self.root, copy
         self.finish(self.begin("--record", checkout))
         self.root = checkout
         self.assertEqual((read_passes(self.table)["zfs"].commit, self.due()), (self.first_commit, ["zfs"]))
+        self.assertIn("pulled", read_passes(self.table))
+        self.assertEqual((self.root / "docs/reference/tested.md").read_text(), "")
 
 
 class MirrorTest(RunnerCase):
@@ -164,6 +217,27 @@ class MirrorTest(RunnerCase):
         mirror(self.root, copy)
         self.assertEqual(state(copy), state(self.root))
         self.assertEqual((copy / "kept").stat().st_mtime_ns, written)
+
+    def test_a_staged_file_that_git_ignores_comes_and_goes(self):
+        copy = self.build / "copy"
+        self.write({".gitignore": "/build\n*.bin\n", "data.bin": ""})
+        for change in (("add", "--force"), ("rm", "--force")):
+            self.git(*change, "data.bin")
+            mirror(self.root, copy)
+            self.assertEqual(list_files(copy), list_files(self.root))
+        self.assertFalse((copy / "data.bin").exists())
+
+    def test_an_edit_of_the_copy_is_not_overwritten(self):
+        copy = self.build / "copy"
+        mirror(self.root, copy)
+        edited = copy / "tests/claims.toml"
+        edited.write_text("# my work")
+        os.utime(edited, (edited.stat().st_mtime + 1,) * 2)  # within one tick of the clock, it would look as old as the copy
+        with self.assertRaisesRegex(SystemExit, "claims.toml was edited"):
+            mirror(self.root, copy)
+        self.write({"tests/claims.toml": edited.read_text()})
+        mirror(self.root, copy)
+        self.assertEqual(edited.read_text(), "# my work")
 
 
 if __name__ == "__main__":

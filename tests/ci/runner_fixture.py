@@ -11,6 +11,7 @@ import unittest
 RUNNER = pathlib.Path(__file__).resolve().parents[1] / "runner"
 sys.path.insert(0, str(RUNNER))
 COMPILER = 'set(CMAKE_CXX_COMPILER_ID "GNU")\nset(CMAKE_CXX_COMPILER_VERSION "12.2.0")\n'
+PRINT_SUMMARY = 'print("Ran 1 test in 0.1s\\n\\nOK")\n'
 
 
 class RunnerCase(unittest.TestCase):

@@ -73,6 +73,13 @@ class RunnerTest(RunnerCase):
         self.assertIn("1 skipped: needs a tape drive", self.output)
         self.assertEqual(self.finish(self.begin("--match", "none")), (1, {"none": "skipped"}))
 
+    def test_a_script_that_does_not_reach_its_verdict_has_not_passed(self):
+        self.write({"build/early_test.py": "print('a warning')", "build/assert_test.py": CASES.replace("pass", "assert False", 1)})
+        for name in ("early", "assert"):
+            with (self.build / "CTestTestfile.cmake").open("a") as out:
+                out.write(f"add_test({name} {sys.executable} {self.build}/{name}_test.py)\n")
+        self.assertEqual(self.finish(self.begin(PYTHONOPTIMIZE="1")), (1, {"early": "FAILED", "assert": "FAILED"}))
+
     def test_a_skipped_case_of_a_unit_test_is_shown(self):
         self.add("unit", "echo '  skipped: needs a tape drive'")
         self.assertEqual(self.finish(self.begin()), (0, {"unit": "passed"}))

@@ -36,3 +36,4 @@ target_link_libraries(fuzz_replay PRIVATE fuzz_targets)
 # The stack of the daemon's blocking threads. Sanitizers need more.
 target_compile_definitions(fuzz_replay PRIVATE TROUPE_REPLAY_STACK=$<IF:$<BOOL:${TROUPE_SANITIZE}>,8388608,524288>)
 troupe_test(fuzz_replay 900 /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/fuzz.py --replay $<TARGET_FILE:fuzz_replay>)
+troupe_covers(fuzz_replay tests/fuzz/)

@@ -69,6 +69,7 @@ class Execution:
         for report in self._reports_of(suite):
             report.unlink()
         environment = dict(os.environ, **dict(each.split("=", 1) for each in suite.environment))
+        environment.pop("PYTHONOPTIMIZE", None)  # it turns `assert` off
         if "ASAN_OPTIONS" in environment:  # a daemon's report would be deleted with its directory
             environment["ASAN_OPTIONS"] += f":log_path='{self.logs / suite.name}.asan'"
         with self.log_of(suite).open("wb") as log:
@@ -88,7 +89,7 @@ class Execution:
         seconds = time.monotonic() - began
         reports = [text for report in self._reports_of(suite) if b"ERROR: " in (text := report.read_bytes())]
         if not reports:
-            return suite, read_result(process.returncode, self.log_of(suite).read_text(errors="replace"), seconds)
+            return suite, read_result(process.returncode, self.log_of(suite).read_text(errors="replace"), seconds, suite.uses_unittest)
         with self.log_of(suite).open("ab") as log:
             log.writelines(reports)
         return suite, Result(FAILED, seconds, "sanitizer report")

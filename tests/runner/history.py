@@ -8,7 +8,7 @@ from passes import NOTHING, Pass, read_passes, replace_text, write_passes
 from results import FAILED, PASSED, Result
 from sources import PASSES, TESTED_PAGE, Sources
 from suites import Suite, read_compiler
-from tested_page import render_page
+from tested_page import CLAIMS, render_page
 
 
 class History:
@@ -20,18 +20,24 @@ class History:
         """Read again each time: git can change the file while a run lasts."""
         return read_passes(self.checkout / PASSES)
 
-    def due(self) -> list[Suite]:
-        """Those that have never passed, have failed since, or cover a file that has changed since."""
+    def due_among(self, suites: list[Suite]) -> set[str]:
+        """The names of those that have never passed, have failed since, or cover a file that has changed since."""
         passes = self.passes()
 
         def is_current(suite: Suite) -> bool:
             last = passes.get(suite.name)
             return last is not None and not last.has_failed_since and last.digest == self.sources.digest_for(suite, self.build)
 
-        return [suite for suite in self.suites if not is_current(suite)]
+        return {suite.name for suite in suites if not is_current(suite)}
+
+    def page(self) -> str:
+        """Exits if the table or the claims have a mistake."""
+        return render_page(self.sources.root, [suite.name for suite in self.suites], self.passes())
 
     def record(self, suite: Suite, result: Result) -> None:
-        """A suite that was skipped as a whole changes nothing."""
+        """A suite that was skipped as a whole changes nothing, and a part of another suite has no row."""
+        if suite.part_of:
+            return
         passes = self.passes()
         if result.verdict == PASSED:
             today = datetime.datetime.now(datetime.UTC).date().isoformat()
@@ -42,8 +48,10 @@ class History:
         self._write(passes)
 
     def _write(self, passes: dict[str, Pass]) -> None:
-        """Drops the rows of suites that no longer exist."""
-        names = [suite.name for suite in self.suites]
-        page = render_page(self.sources.root, names, passes)
-        write_passes(self.checkout / PASSES, {name: last for name, last in passes.items() if name in names})
-        replace_text(self.checkout / TESTED_PAGE, page)
+        """Drops the rows of suites that no longer exist. Rows and claims that came after the copy was made are not its to change."""
+        obsolete = read_passes(self.sources.root / PASSES).keys() - {suite.name for suite in self.suites}
+        write_passes(self.checkout / PASSES, {name: last for name, last in passes.items() if name not in obsolete})
+        if (self.checkout / CLAIMS).read_text() == (self.sources.root / CLAIMS).read_text():
+            replace_text(self.checkout / TESTED_PAGE, self.page())
+        else:
+            print(f"{TESTED_PAGE} is not rewritten, because {CLAIMS} has changed during this run.", flush=True)

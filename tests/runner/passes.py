@@ -2,6 +2,7 @@
 
 import dataclasses
 import pathlib
+import sys
 
 HEADING = "# Each suite's last pass. Only the runner writes this file: see \"The table of passes\" in README.md.\n"
 NOTHING = "-"
@@ -21,10 +22,24 @@ class Pass:
     def has_failed_since(self) -> bool:
         return self.failed_at != NOTHING
 
+    @property
+    def skip_reasons(self) -> list[str]:
+        return [] if self.skipped == NOTHING else self.skipped.partition("skipped: ")[2].split("; ")
+
+
+def parse_row(line: str, file: pathlib.Path) -> tuple[str, Pass]:
+    try:
+        name, date, commit, compiler, seconds, digest, failed_at, skipped = line.split("\t")
+        return name, Pass(date, commit, compiler, int(seconds), digest, failed_at, skipped)
+    except ValueError:
+        sys.exit(f"Error: delete this line of {file}, which is not a row of the table: {line}")
+
 
 def read_passes(file: pathlib.Path) -> dict[str, Pass]:
-    rows = [line.split("\t") for line in file.read_text().splitlines()[2:]] if file.exists() else []
-    return {name: Pass(date, commit, compiler, int(seconds), *rest) for name, date, commit, compiler, seconds, *rest in rows}
+    """A merge keeps the rows of both branches. Of these, a failure counts first, and then the later date."""
+    lines = file.read_text().splitlines()[2:] if file.exists() else []
+    rows = [parse_row(line, file) for line in lines if line.strip()]
+    return dict(sorted(rows, key=lambda row: (row[1].has_failed_since, row[1].date)))
 
 
 def write_passes(file: pathlib.Path, passes: dict[str, Pass]) -> None:

@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+from collections.abc import Callable
 
 SKIP_STATUS, TIMEOUT_STATUS = 77, 124
 PASSED, SKIPPED, FAILED, NOT_RUN = "passed", "skipped", "FAILED", "not run"
@@ -18,8 +19,8 @@ class Result:
     note: str = ""
 
 
-def read_result(status: int, output: str, seconds: float) -> Result:
-    """unittest exits with 0 even if it has skipped every case, or found none. A script that does not call it prints nothing."""
+def read_result(status: int, output: str, seconds: float, uses_unittest: bool) -> Result:
+    """unittest exits with 0 even if it has skipped every case, or found none. So does a script that does not call it."""
     if status == SKIP_STATUS:
         return Result(SKIPPED, seconds, output.strip().rpartition("\n")[2])
     if status != 0:
@@ -31,25 +32,30 @@ def read_result(status: int, output: str, seconds: float) -> Result:
         return Result(PASSED, seconds, f"{skipped} skipped: {reasons}") if has_passes else Result(SKIPPED, seconds, reasons)
     if needs := dict.fromkeys(re.findall(r"^ +skipped: (.*)$", output, re.MULTILINE)):  # warnings of Catch2
         return Result(PASSED, seconds, "some skipped: " + "; ".join(needs))
-    return Result(FAILED, seconds, "no case ran") if not output.strip() or any(ran == "0" for ran, _ in summaries) else Result(PASSED, seconds)
+    has_reported = bool(summaries) if uses_unittest else bool(output.strip())
+    if not has_reported or any(ran == "0" for ran, _ in summaries):
+        return Result(FAILED, seconds, "no case ran")
+    return Result(PASSED, seconds)
 
 
 class Journal:
-    """The results of an unfinished run. Each counts only while its suite has the same entry in `fingerprints`."""
+    """The results of an unfinished run."""
 
-    def __init__(self, file: pathlib.Path, fingerprints: dict[str, str]) -> None:
-        self.file, self.fingerprints = file, fingerprints
+    def __init__(self, file: pathlib.Path, fingerprint: str) -> None:
+        """`fingerprint`: of all programs and sources."""
+        self.file, self.fingerprint = file, fingerprint
         self.results: dict[str, Result] = {}
 
-    def resume(self) -> None:
+    def resume(self, still_counts: Callable[[str, Result, bool], bool]) -> None:
+        """`still_counts` gets a suite's name, its result, and whether the fingerprint is the same."""
         if not self.file.exists():
             return
         stored = json.loads(self.file.read_text())
         for name, fields in stored["results"].items():
-            if stored.get("fingerprints", {}).get(name) == self.fingerprints[name]:
+            if still_counts(name, Result(**fields), stored.get("fingerprint") == self.fingerprint):
                 self.results[name] = Result(**fields)
         if outdated := len(stored["results"]) - len(self.results):
-            print(f"{outdated} suites of the interrupted run start again, because their programs or sources have changed.")
+            print(f"{outdated} suites of the interrupted run start again, because their programs, sources or passes have changed.")
         if self.results:
             print(f"Resuming the interrupted run, which has {len(self.results)} results. --restart discards them.")
 
@@ -57,7 +63,7 @@ class Journal:
         self.results[name] = result
         draft = self.file.with_suffix(".draft")
         with draft.open("w") as out:
-            json.dump({"fingerprints": self.fingerprints, "results": self.results}, out, default=dataclasses.asdict)
+            json.dump({"fingerprint": self.fingerprint, "results": self.results}, out, default=dataclasses.asdict)
             out.flush()
             os.fsync(out.fileno())
         draft.replace(self.file)

@@ -2,6 +2,7 @@
 
 import argparse
 import fcntl
+import math
 import os
 import pathlib
 import re
@@ -22,7 +23,7 @@ HARMLESS_VARIABLES = ("TROUPE_BASE", "TROUPE_DIR", "TROUPE_JOBS")
 
 def parse_arguments() -> argparse.Namespace:
     def path(text: str) -> pathlib.Path:
-        return pathlib.Path(text).resolve()
+        return pathlib.Path(os.path.abspath(text))  # as CMake spells it, also if `build` is a link
 
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("sources", type=path)
@@ -61,10 +62,6 @@ def choose(options: argparse.Namespace, suites: list[Suite]) -> list[Suite]:
     return selection.without_parts(list(dict.fromkeys(chosen)))
 
 
-def due_names(history: History, chosen: list[Suite]) -> list[str]:
-    return sorted({suite.name for suite in history.due()} & {suite.name for suite in chosen})
-
-
 def lock_logs(logs: pathlib.Path) -> int:
     logs.mkdir(exist_ok=True)
     lock = os.open(logs, os.O_RDONLY)
@@ -75,20 +72,34 @@ def lock_logs(logs: pathlib.Path) -> int:
     return lock
 
 
-def open_journal(options: argparse.Namespace, sources: Sources, chosen: list[Suite]) -> Journal:
+def open_journal(options: argparse.Namespace, runner: Runner, chosen: list[Suite]) -> Journal:
     """Each choice of suites and variables has its own, so that a short run leaves that of an interrupted long one alone.
 
-    A recorded result lasts as long as a pass does. Any other one ends with the next change of a program or source file."""
-    if options.record:
-        fingerprints = {suite.name: sources.digest_for(suite, options.build) for suite in chosen}
-    else:
-        programs = [(file, file.stat().st_mtime_ns) for file in sorted(options.build.glob("bin/*"))]
-        fingerprints = dict.fromkeys((suite.name for suite in chosen), digest((programs, sources.hashes)))
-    journal = Journal(options.build / "test-logs" / f"run-{digest((list(fingerprints), test_variables()))}.json", fingerprints)
+    A result ends with the next change of a program or source file, or when the table of passes contradicts it.
+    Only a recorded pass of an extended or long suite outlasts such a change, because these say which files they cover."""
+    levels = {suite.name: suite.level for suite in chosen}
+    due = runner.history.due_among(chosen) if runner.history else None
+
+    def still_counts(name: str, result: Result, is_unchanged: bool) -> bool:
+        if due is None:
+            return is_unchanged
+        if result.verdict != PASSED:
+            return is_unchanged and name in due
+        return name not in due and (is_unchanged or levels[name] != "basic")
+
+    programs = [(file, file.stat().st_mtime_ns) for file in sorted(options.build.glob("bin/*"))]
+    file = options.build / "test-logs" / f"run-{digest((list(levels), test_variables()))}.json"
+    journal = Journal(file, digest((programs, runner.sources.hashes)))
     if options.restart:
         journal.discard()
-    journal.resume()
+    journal.resume(still_counts)
     return journal
+
+
+def exit_status(results: dict[str, Result]) -> int:
+    """A run that has tested nothing is no success."""
+    verdicts = {result.verdict for result in results.values()}
+    return int(FAILED in verdicts or PASSED not in verdicts)
 
 
 def run_all(runner: Runner, chosen: list[Suite], journal: Journal) -> int:
@@ -100,13 +111,12 @@ def run_all(runner: Runner, chosen: list[Suite], journal: Journal) -> int:
         print("Interrupted. The same command resumes the run.")
         return INTERRUPTED_STATUS
     journal.discard()
-    verdicts = {result.verdict for result in journal.results.values()}
-    return int(FAILED in verdicts or PASSED not in verdicts)
+    return exit_status(journal.results)
 
 
 def run_due(runner: Runner, chosen: list[Suite], history: History, seconds: float) -> int:
     """Plans again with the time that a plan has left. No suite that is up to date takes time that a due one could use."""
-    due = set(due_names(history, chosen))
+    due = history.due_among(chosen)
     waiting = selection.by_urgency(chosen, due, history.passes())
     results: dict[str, Result] = {}
     while not runner.execution.is_interrupted:
@@ -119,16 +129,15 @@ def run_due(runner: Runner, chosen: list[Suite], history: History, seconds: floa
         for suite, result in runner.run(planned, left):
             results[suite.name] = result
             print_progress(len(results), total, suite, result)
-    print_table(dict.fromkeys(due, Result(NOT_RUN, note="still due")) | results)
-    if runner.execution.is_interrupted:
-        return INTERRUPTED_STATUS
-    return int(any(result.verdict == FAILED for result in results.values()))
+    still_due = {suite.name: Result(NOT_RUN, note=f"still due; needs {math.ceil(suite.seconds / 60)} min") for suite in chosen if suite.name in due}
+    print_table(still_due | results)
+    return INTERRUPTED_STATUS if runner.execution.is_interrupted else exit_status(results)
 
 
 def print_list(options: argparse.Namespace, history: History, chosen: list[Suite]) -> None:
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # for `| head`
     if options.due is not None:
-        sys.stdout.writelines(f"{name}\n" for name in due_names(history, chosen))
+        sys.stdout.writelines(f"{name}\n" for name in sorted(history.due_among(chosen)))
         return
     for suite in chosen:
         print(f"{suite.name:44} {suite.level:9} {suite.feature and 'main path: ' + suite.feature}".rstrip())
@@ -147,6 +156,8 @@ def main() -> int:
     is_recorded = bool(options.record) and not test_variables()
     if options.record and not is_recorded:
         print(f"The results are not recorded, because this is set: {', '.join(test_variables())}")
+    if is_recorded:
+        history.page()  # finds mistakes before the first suite has run
     if options.ci is not None:
         print("Of the extended suites, this run has:", *(suite.name for suite in chosen if suite.level == "extended" and not suite.feature))
     logs = options.build / "test-logs"
@@ -156,7 +167,7 @@ def main() -> int:
     print(f"The output of the suites is in {logs}.{' They run with random delays.' if options.jitter else ''}", flush=True)
     if options.due is not None:
         return run_due(runner, chosen, history, options.due * 60)
-    return run_all(runner, chosen, open_journal(options, sources, chosen))
+    return run_all(runner, chosen, open_journal(options, runner, chosen))
 
 
 if __name__ == "__main__":

@@ -62,17 +62,32 @@ def mirror_file(source: pathlib.Path, target: pathlib.Path) -> None:
     shutil.copy(source, target, follow_symlinks=False)
 
 
+def refuse_edits(root: pathlib.Path, copy: pathlib.Path, since_ns: int) -> None:
+    """Error messages name the files of the copy, so an editor can end up there."""
+    for path in list_files(root):
+        file = copy / path
+        if file.is_file() and file.lstat().st_mtime_ns > since_ns and content(file) != content(root / path):
+            sys.exit(f"Error: {file} was edited, but it is only a copy. Move the change to {root / path}, or delete the file")
+
+
 def mirror(root: pathlib.Path, copy: pathlib.Path) -> None:
     """Makes `copy` a checkout with the same commit and files. It writes only those that differ, so that little is built again."""
     copy.mkdir(parents=True, exist_ok=True)
     git(copy, "init", "--quiet")
-    git(copy, "fetch", "--quiet", "--update-shallow", str(root), "HEAD")
-    git(copy, "reset", "--quiet", "FETCH_HEAD")
+    completed = copy / ".git/mirrored"
+    if completed.exists():
+        refuse_edits(root, copy, completed.stat().st_mtime_ns)
+        completed.unlink()
     wanted = list_files(root)
     for path in set(list_files(copy)) - set(wanted):
         (copy / path).unlink()
+    git(copy, "fetch", "--quiet", "--update-shallow", str(root), "HEAD")
+    git(copy, "reset", "--quiet", "FETCH_HEAD")
     for path in wanted:
         mirror_file(root / path, copy / path)
+    for path in set(wanted) - set(list_files(copy)):  # staged, although git ignores it
+        git(copy, "add", "--force", "--", path)
+    completed.touch()
 
 
 if __name__ == "__main__":

@@ -23,6 +23,10 @@ class Suite:
     feature: str = ""  # whose main path it tests
     part_of: str = ""  # the suite that contains all its cases
 
+    @property
+    def uses_unittest(self) -> bool:
+        return any(word.endswith("_test.py") for word in self.command)
+
 
 def parse_suite(test: dict[str, Any]) -> Suite:
     properties = {each["name"]: each["value"] for each in test.get("properties", [])}

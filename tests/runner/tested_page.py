@@ -2,6 +2,7 @@
 
 import fnmatch
 import pathlib
+import sys
 import tomllib
 from typing import Any
 
@@ -28,16 +29,16 @@ def suites_of(patterns: list[str], names: list[str]) -> list[str]:
     for pattern in patterns:
         matches = fnmatch.filter(names, pattern) + fnmatch.filter(names, f"e2e_{pattern}_test")
         if not matches:
-            raise ValueError(f"{CLAIMS} names {pattern!r}, which matches no suite")
+            sys.exit(f"Error: {CLAIMS} names {pattern!r}, which matches no suite")
         found += matches
     return found
 
 
 def feature_row(name: str, feature: dict[str, Any], names: list[str], passes: dict[str, Pass]) -> str:
     proven, unproven, dates = [], [], []
-    for claim, patterns in feature["tested"].items():
+    for claim, patterns in feature.get("tested", {}).items():
         suites = suites_of(patterns, names)
-        if all(suite in passes for suite in suites):
+        if suites and all(suite in passes for suite in suites):
             proven.append(claim)
             dates += [passes[suite].date for suite in suites]
         else:
@@ -46,9 +47,14 @@ def feature_row(name: str, feature: dict[str, Any], names: list[str], passes: di
     return "|" + "".join(f" {cell} |" if cell else " |" for cell in cells) + "\n"
 
 
+def proves_claims(last: Pass, harmless_skips: tuple[str, ...]) -> bool:
+    return not last.has_failed_since and all(reason.startswith(harmless_skips) for reason in last.skip_reasons)
+
+
 def render_page(root: pathlib.Path, names: list[str], passes: dict[str, Pass]) -> str:
     """`names`: of all suites."""
-    valid = {name: last for name, last in passes.items() if not last.has_failed_since}
     features = tomllib.loads((root / CLAIMS).read_text())
+    harmless_skips = tuple(features.pop("harmless_skips", ()))
+    valid = {name: last for name, last in passes.items() if proves_claims(last, harmless_skips)}
     rows = (feature_row(name, feature, names, valid) for name, feature in features.items())
     return INTRODUCTION + "".join(rows)
