@@ -40,8 +40,11 @@ host_suite(ceph lxd shared-storage KernelRbd "transfers" COVERS ${ceph} ${migrat
 host_suite(ceph cephfs shared-storage KernelRbd "cephfs_and_disk_sources cephfs_in_a_cluster" COVERS ${ceph})
 suite(host_nfs long HOST shared-storage COVERS backends/instance/fence/ backends/storage/dir/)
 
-host_suite(takeover zfs zfs LocalDrivers "zfs the_package_under_systemd" COVERS ${takeover} backends/storage/zfs/)
-host_suite(takeover lvm zfs LocalDrivers "lvm" COVERS ${takeover} backends/storage/lvm/)
+host_suite(takeover systemd zfs LocalDrivers "the_package_under_systemd" COVERS ${takeover} packaging/)
+host_suite(takeover zfs zfs LocalDrivers "zfs" COVERS ${takeover} backends/storage/zfs/)
+foreach(name thin_lvm thick_lvm incus_on_lvm)
+  host_suite(takeover ${name} zfs LocalDrivers ${name} COVERS ${takeover} backends/storage/lvm/)
+endforeach()
 host_suite(takeover ceph shared-storage SharedDrivers "ceph" COVERS ${takeover} backends/storage/ceph)
 
 suite(host_cloud_systemd long SCRIPT host_cloud HOST cloud CASES WithSystemd COVERS ${cloud})

@@ -31,8 +31,14 @@ class LocalDrivers(WithImage):
     def test_zfs(self):
         self.run_inside("host/takeover_driver_cases.py", "LxdOnZfs", "IncusOnZfs")
 
-    def test_lvm(self):
-        self.run_inside("host/takeover_driver_cases.py", "LxdOnLvm", "IncusOnLvm", "LxdOnThickLvm")
+    def test_thin_lvm(self):
+        self.run_inside("host/takeover_driver_cases.py", "LxdOnLvm")
+
+    def test_thick_lvm(self):
+        self.run_inside("host/takeover_driver_cases.py", "LxdOnThickLvm")
+
+    def test_incus_on_lvm(self):
+        self.run_inside("host/takeover_driver_cases.py", "IncusOnLvm")
 
     def test_the_package_under_systemd(self):
         host = self.host
