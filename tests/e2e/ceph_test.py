@@ -9,7 +9,7 @@ import unittest
 
 from ceph_e2e import HAS_KERNEL_RBD, PROGRAM, Ceph
 from driver_cases import INSTANCES, POOL, VOLUMES, Api, DriverCases, QuotaCases
-from troupe_e2e import DaemonTest, eventually
+from troupe_e2e import DaemonTest, eventually, run
 
 POOLS = "/1.0/storage-pools"
 ceph = None
@@ -63,6 +63,16 @@ class Images(CephTest, Api):
         finally:
             self.assertEqual(self.volume_images(), set(names))
 
+    def count_parents(self, image):
+        def parent_of(*address):  # after a restore, the name passes to the new image in the background
+            info = ("rbd", "--conf", ceph.conf, "info", "--format", "json", "--pool", self.osd_pool, *address)
+            return json.loads(eventually(lambda: run(*info, check=False).stdout, "the image", 120)).get("parent")
+
+        count, parent = 0, parent_of("--image", image)
+        while parent:
+            count, parent = count + 1, parent_of("--image-id", parent["id"])
+        return count
+
     def setUp(self):
         super().setUp()
         self.addCleanup(self.await_images)  # after all deletions: nothing leaks
@@ -86,6 +96,7 @@ class Images(CephTest, Api):
             self.snapshot(name, f"s{number}")
             self.restore(name, f"s{number}")
         self.assertEqual(self.read(name), "text 17")
+        self.assertIn(self.count_parents(f"container_{name}"), range(1, 16))  # only the kernel would refuse more
         self.restore(name, "s3")
         self.assertEqual(self.read(name), "text 3")
 
