@@ -117,7 +117,8 @@ class DevicesTest(DaemonTest):
     def link(self, name, inside=True):
         where = ["nsenter", "-t", str(self.leader()), "-n"] if inside else []
         done = run(*where, "ip", "-j", "-d", "addr", "show", "dev", name, check=False)
-        return json.loads(done.stdout)[0] if done.returncode == 0 and done.stdout.strip() else None
+        links = json.loads(done.stdout) if done.returncode == 0 and done.stdout.strip() else []
+        return links[0] if links else None  # `ip` prints an empty list for a link that disappears meanwhile
 
     def host_link(self):
         name = "v" + self.daemon.tag[:13]
