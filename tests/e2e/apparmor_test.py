@@ -75,7 +75,8 @@ class ApparmorTest(DaemonTest):
     def test_privileged_containers_do_not_reach_the_kernel_by_accident(self):
         name = self.launch("privileged", "-c", "security.privileged=true")
         self.assertTrue(self.can(name, "mkdir -p /t && mount -t tmpfs t /t && mount --bind /etc /t && umount /t"))
-        for script in ("echo h > /proc/sysrq-trigger", "mkdir -p /p; mount -t proc p /p", "mount -o remount,rw /proc/sys; echo 1 > /proc/sys/vm/drop_caches", "mkdir -p /d; mount -t debugfs d /d"):
+        sysrq = "umount /proc/sysrq-trigger; echo h > /proc/sysrq-trigger"  # liblxc's read-only mount would hide a missing rule
+        for script in (sysrq, "mkdir -p /p; mount -t proc p /p", "mount -o remount,rw /proc/sys; echo 1 > /proc/sys/vm/drop_caches", "mkdir -p /d; mount -t debugfs d /d"):
             self.assertFalse(self.can(name, script), script)
 
     @unittest.skipUnless(HAS_IT, "this kernel has no AppArmor")
