@@ -59,19 +59,23 @@ class OnCephfs(ClusterTest):
     def shell(self, name, script):
         return self.second.exec(name, "sh", "-c", script).stdout
 
+    def read(self, name, path):
+        """BusyBox's cat uses sendfile, which repeats the last line on Linux 6.1; see docs/reference/storage-drivers.md."""
+        return self.shell(name, f"dd status=none <{path}")
+
     def test_instances_on_all_members_share_a_new_volume(self):
         with concurrent.futures.ThreadPoolExecutor() as threads:
             names = list(threads.map(self.launch, self.cluster.members))
         for name in names:
             self.shell(name, "hostname >>/data/names")
-        # BusyBox's cat uses sendfile, which repeats the last line on Linux 6.1; see docs/reference/storage-drivers.md.
-        self.assertEqual(self.shell(names[0], "dd status=none </data/names; stat -c %u /data/names").split(), [*names, "0"])
+        self.assertEqual(self.read(names[0], "/data/names").split(), names)
+        self.assertEqual(self.shell(names[0], "stat -c %u /data/names"), "0\n")
         self.third.must("POST", f"{VOLUMES}/data/snapshots", {"name": "one"})
         self.second.must("POST", f"{VOLUMES}/data?target={self.third.member}", {"name": "data", "migration": True, "source": {"location": self.first.member}})
         self.second.lxc("stop", "--force", names[0])
         self.second.lxc("move", names[0], "--target", self.third.member)
         self.second.lxc("start", names[0])
-        self.assertEqual(self.shell(names[0], "cat /data/names").split(), names)
+        self.assertEqual(self.read(names[0], "/data/names").split(), names)
 
     def test_a_user_on_another_member_prevents_a_restore_a_rename_and_another_id_map(self):
         name = self.launch(self.third)
@@ -82,11 +86,11 @@ class OnCephfs(ClusterTest):
             self.assertIn("in use", self.first.outcome(method, f"{VOLUMES}/data", body)[1])
         with self.assertRaisesRegex(AssertionError, "different ID map"):
             self.launch(self.second, config={"security.privileged": "true"})
-        self.assertEqual(self.shell(name, "cat /data/file; stat -c %u /data/file").split(), ["now", "0"])
+        self.assertEqual((self.read(name, "/data/file"), self.shell(name, "stat -c %u /data/file")), ("now\n", "0\n"))
         self.second.turn("stop", name, force=True)
         eventually(lambda: self.first.outcome("PUT", f"{VOLUMES}/data", {"restore": "one"})[0] == 200, "the restore")
         self.second.turn("start", name)
-        self.assertEqual(self.shell(name, "cat /data/file"), "then\n")
+        self.assertEqual(self.read(name, "/data/file"), "then\n")
 
     def test_no_instance_starts_elsewhere_on_content_that_a_restore_replaces(self):
         name = self.launch(self.third)
@@ -112,7 +116,7 @@ class OnCephfs(ClusterTest):
         try:
             eventually(lambda: self.second.locations()[lost] != self.first.member and self.second.status(lost) == "Running", "the failover", 120)
             self.assertEqual([address.split(":")[0] for address in self.ceph.blocklist()], [self.first.ip])
-            self.assertEqual(self.shell(lost, "cat /data/file"), "kept\n")
+            self.assertEqual(self.read(lost, "/data/file"), "kept\n")
             eventually(lambda: self.second.outcome("POST", f"{VOLUMES}/data/snapshots", {"name": "one"})[0] == 200, "the volume's takeover", 120)
         finally:
             self.cluster.heal()
@@ -122,7 +126,7 @@ class OnCephfs(ClusterTest):
         eventually(lambda: self.second.outcome("PUT", f"/1.0/instances/{back}/state", {"action": "start"})[0] == 200, "a start on the returned member", 120)
         self.shell(back, "echo more >>/data/file")
         eventually(lambda: run("ls", "-l", f"/proc/{self.first.process.pid}/fd", check=False).stdout.count("/user.") == 1, "the release of the lost instance's claim")
-        self.assertEqual(self.shell(stays, "cat /data/file"), "kept\nmore\n")
+        self.assertEqual(self.read(stays, "/data/file"), "kept\nmore\n")
 
 
 if __name__ == "__main__":
