@@ -8,6 +8,7 @@ from real_host import RealHostTest
 class KernelRbd(RealHostTest):
     cpus = 1
     variant = "shared-storage"
+    slow_clock = True  # LXD gives `rbd` ten seconds, and Ceph's periodic work would take most of a slow CPU
 
     @classmethod
     def prepare(cls, daemon, work, payload):
