@@ -133,6 +133,7 @@ class SharedGroups(Pools, DaemonTest):
         self.assertIn("its thick snapshots needs", self.refusal("PATCH", volume, {"config": {"size": "32MiB"}}))
         run("lvremove", "-f", "tight/other")
         self.must("PATCH", volume, {"config": {"size": "32MiB"}})
+        self.assertEqual(field("lvs", "lv_size", "tight/custom_default_data-one.block"), ["36.00"])
         self.assert_disks(volume, fill(device, 32), one=data)
 
     def test_a_small_snapshot_is_enlarged_and_a_lost_one_is_reported(self):
