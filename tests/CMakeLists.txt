@@ -158,6 +158,10 @@ foreach(program unix_talk isolation_probe) # run inside guests; without troupe_f
   add_executable(${program} e2e/${program}.cpp)
   target_link_options(${program} PRIVATE -static)
 endforeach()
+file(GLOB sources CONFIGURE_DEPENDS explorer/guest/*.cpp)
+add_executable(explorer_guest ${sources})
+target_include_directories(explorer_guest PRIVATE ${CMAKE_SOURCE_DIR})
+target_link_options(explorer_guest PRIVATE -static -s -Wl,--gc-sections) # it is in every copy that the explorer makes
 add_executable(bench_bus bench/bus_bench.cpp)
 target_link_libraries(bench_bus PRIVATE troupe_client)
 add_executable(bench_subscribers bench/subscribers_bench.cpp)

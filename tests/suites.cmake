@@ -36,6 +36,12 @@ suite(main_browser extended FEATURE "the web UI" SECONDS 90 PART_OF ui CASES Pag
 suite(cloud extended FEATURE "the cloud" SECONDS 190 BLOCKS_SYNC COVERS ${cloud})
 suite(host_smoke extended FEATURE "the packages on an emulated host" SECONDS 620 LIMIT 2400 HOST plain COVERS packaging/)
 
+set(explorer actors/ backends/storage/ cli/ gateway/ tests/explorer/)
+suite(explorer basic CASES Scripts COVERS tests/explorer/)
+suite(explorer_seeds extended FEATURE "the explorer" SCRIPT explorer CASES Seeds.test_fixed_seeds SECONDS 300 LIMIT 1800 COVERS ${explorer})
+suite(explorer_checks extended SCRIPT explorer CASES Coverage Checks KnownFaults SECONDS 200 COVERS tests/explorer/)
+suite(explorer_new_seeds long SCRIPT explorer CASES Seeds.test_new_seeds COVERS ${explorer})
+
 suite(cloud_disks basic SECONDS 230 LIMIT 1800 CASES OneServer)
 suite(released basic COVERS tests/data/)
 suite(cgroup2 basic PART_OF host_kernel_features)

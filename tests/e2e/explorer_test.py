@@ -1,0 +1,210 @@
+"""The explorer: it has an action for each command, its checks notice what they are for, and its seeds find nothing new."""
+
+import dataclasses
+import os
+import pathlib
+import re
+import sys
+import tempfile
+import unittest
+
+from troupe_e2e import BIN, require_root, run
+
+EXPLORER = pathlib.Path(__file__).resolve().parents[1] / "explorer"
+sys.path.insert(0, str(EXPLORER))
+
+import actions
+import explore
+import known_faults
+from actions.without_action import REASONS, reason_for
+from generation.generator import feature_pairs, generate
+from isolated_run import run_script
+from model.command import ACTIONS, Command
+from model.script import Script
+from shrinking import Shrinker
+from summary import LONG_RUN_SEEDS, Summary
+from world.records import Log, tear_between
+from world.world import Programs
+
+actions.load()
+PROGRAMS = Programs(BIN.resolve(), BIN.resolve() / "explorer_guest")
+FIXED_SEEDS = "1-12"
+
+
+def client_commands():
+    with tempfile.TemporaryDirectory() as directory:
+        run(BIN / "troupe", "manual", directory)
+        pages = "".join(page.read_text() for page in pathlib.Path(directory).iterdir()).replace("\\-", "-")
+    return set(re.findall(r"^\.B troupe ((?:[a-z][a-z-]* )*[a-z][a-z-]*)(?: \[.*| [A-Z].*|\n(?!\.I COMMAND))", pages, re.MULTILINE))
+
+
+def record(number, segment="0000000a.0001"):
+    return f"{segment} {number:08} -\n".encode()
+
+
+class Scripts(unittest.TestCase):
+    def test_each_command_has_an_action_or_a_reason(self):
+        commands = client_commands()
+        self.assertLessEqual({"launch", "snapshot", "storage volume file push", "remote get-default"}, commands)
+        templates = [f"{each.template} " for each in ACTIONS.values() if each.program == "troupe"]
+        with_action = {max((command for command in commands if template.startswith(f"{command} ")), key=len) for template in templates}
+        self.assertEqual(sorted(command for command in commands - with_action if not reason_for(command)), [], "see docs/internals/explorer.md")
+        self.assertEqual([pattern for pattern, _ in REASONS if not any(re.fullmatch(pattern, command) for command in commands - with_action)], [])
+
+    def test_a_seed_gives_the_same_script_in_each_process(self):
+        def printed(hash_seed):
+            return run(sys.executable, "-B", EXPLORER / "explore.py", "--print", "1-8", env={**os.environ, "PYTHONHASHSEED": hash_seed}).stdout
+
+        self.assertEqual(printed("1"), printed("2"))
+
+    def test_a_script_is_read_as_it_was_written(self):
+        for seed in range(20):
+            script, _ = generate(seed)
+            self.assertEqual(Script.parse(script.text("a comment")), script)
+
+    def test_a_wrong_script_is_refused_with_the_cause(self):
+        head = "setting one-server dir dir\n"
+        for text, cause in (("troupe list", "begins with"), ("setting one-server zfs dir", "begins with"), (head + "on b troupe start web", "no host b"),
+                            (head + "troupe start web &", "ends in &"), (head + "troupe fly web", "no action"), (head + "troupe", "no command")):
+            with self.subTest(text), tempfile.NamedTemporaryFile("w") as file:
+                file.write(text)
+                file.flush()
+                done = run(sys.executable, "-B", EXPLORER / "explore.py", "--print", file.name, check=False)
+                self.assertEqual(done.returncode, 2)
+                self.assertIn(cause, done.stderr)
+
+    def test_a_failure_shrinks_to_the_lines_that_cause_it(self):
+        script, _ = generate(1)
+        causes = Script.parse("setting one-server dir dir\ntroupe launch guest cause\ntroupe stop cause --force").steps
+        needed = [causes[0], Script.parse("setting one-server dir dir\ntroupe stop cause").steps[0]]
+        script = dataclasses.replace(script, steps=(*script.steps[:10], causes[0], *script.steps[10:30], causes[1], *script.steps[30:]))
+
+        def find(candidate):
+            stops = [number for number, step in enumerate(candidate.steps) if step[0].words[:2] == ("stop", "cause")]
+            return {"step": stops[0], "text": "it is wrong"} if stops and causes[0] in candidate.steps else None
+
+        commands = [{"step": number, "has_succeeded": True} for number in range(len(script.steps))]
+        self.assertEqual(list(Shrinker(find, script, find(script), 60).shrink(commands)[0].steps), needed)
+
+    def test_a_long_run_names_the_actions_that_have_never_succeeded(self):
+        summary = Summary()
+        for _ in range(LONG_RUN_SEEDS):
+            self.assertEqual(summary.never_succeeded(), [])
+            commands = [{"action": name, "has_succeeded": name != "pause", "said": "", "resources": []} for name in ACTIONS]
+            summary.add({"commands": commands, "seconds": 1, "counts": {}})
+        self.assertEqual(summary.never_succeeded(), ["pause"])
+
+    def test_records_show_a_tear_and_a_gap(self):
+        log = record(1) + record(2) + record(3)
+        self.assertEqual([tear_between(log, table) for table in (record(3), record(2), record(1), record(4))],
+                         [None, None, "the table is behind the log", "the table is ahead of the log"])
+        self.assertEqual(Log.parse(log + record(4)[:9]), Log((("0000000a.0001", 3),)))
+        self.assertEqual(Log.parse(log + record(5)).damage, "goes from record 3 to 5")
+        self.assertEqual(Log.parse(log + bytes(25)).damage, "has no record at byte 75")
+
+
+class Coverage(unittest.TestCase):
+    def test_a_range_of_seeds_has_all_pairs_of_features_and_all_actions(self):
+        generated = [generate(seed) for seed in range(LONG_RUN_SEEDS)]
+        self.assertEqual([pair for pair in feature_pairs() if not any({*pair} <= {*features} for _, features in generated)], [])
+        used = {Command.read(line, "a", None).action.name for script, _ in generated for step in script.steps for line in step}
+        self.assertEqual(sorted(ACTIONS.keys() - used), [])
+
+
+class Checks(unittest.TestCase):
+    """`troupe` is replaced by a script that does harm when it gets certain commands."""
+
+    def findings_of(self, script, harm):
+        require_root()
+        programs = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")), "bin")
+        programs.mkdir()
+        (programs / "trouped").symlink_to(PROGRAMS.directory / "trouped")
+        cases = "".join(f'"{command}"*) {instead} ;;\n' for command, instead in harm.items())
+        (programs / "troupe").write_text(f'#!/bin/sh\nreal={PROGRAMS.directory}/troupe\ncase "$*" in\n{cases}esac\nexec $real "$@"\n')
+        (programs / "troupe").chmod(0o755)
+        script = Script.parse(script)
+        result = run_script(script, Programs(programs, PROGRAMS.guest))
+        self.assertEqual(result["error"], "")
+        commands = [" ".join(step[0].words) for step in script.steps] + ["the end"]
+        return {(commands[each["step"]], each["promise"], each["check"]) for each in result["findings"]}
+
+    def test_lost_data_and_false_answers(self):
+        found = self.findings_of("""setting one-server btrfs dir
+            troupe launch guest web
+            troupe launch guest db
+            troupe launch guest test
+            troupe snapshot web monday
+            troupe snapshot web tuesday
+            troupe stop web
+            troupe restore web monday
+            troupe snapshot rename web monday snap0
+            troupe config set web boot.autostart=true
+            troupe pause db
+            troupe resume db
+            troupe rename web web-old""", {
+            "stop web": "$real stop web --force; exit",
+            "restore web": "exit",
+            "snapshot rename": "$real delete web/tuesday",
+            "config set web": "$real config set db user.note=x; exit",
+            "pause db": "$real delete test --force",
+            "resume db": "$real config set archive user.note=x --project bystander",
+            "rename web": "exit 1"})
+        self.assertEqual(found, {
+            ("stop web", 4, "no-grace"),
+            ("restore web monday", 2, "effect-missing"),
+            ("snapshot rename web monday snap0", 2, "instance-snapshot-vanished"),
+            ("config set web boot.autostart=true", 4, "effect-missing"), ("config set web boot.autostart=true", 4, "side-effect"),
+            ("pause db", 1, "data-lost"), ("pause db", 1, "writes-lost"), ("pause db", 4, "unasked-stop"), ("pause db", 4, "no-grace"),
+            ("resume db", 5, "side-effect"),
+            ("rename web web-old", 4, "no-cause")})
+
+    def test_wrong_copies_second_writers_and_harm_to_the_host(self):
+        found = self.findings_of("""setting one-server dir btrfs
+            troupe launch guest web
+            troupe export web ../one.tar
+            troupe storage volume create main data
+            troupe storage volume attach main data web extra /mnt/one
+            troupe launch guest db
+            troupe pause db
+            troupe resume db
+            troupe stop db
+            troupe profile create small""", {
+            "export web": '$real "$@"; truncate -s 100000 ../one.tar; exit',
+            "launch guest db": '$real "$@"; $real storage volume attach main data db extra /mnt/one; sleep 2; exit',
+            "stop db": '$real "$@"; echo torn | $real file push - db/store/z-table; $real file delete db/store/m-tree/setuid; exit',
+            "profile create": "ip route delete default; ip link add stray type bridge"})
+        self.assertLessEqual({(3, "two-writers"), (5, "host-route"), (2, "restore-refused"), (2, "tree-differs"), (2, "torn"), (5, "leftovers")},
+                             {finding[1:] for finding in found})
+
+    def test_clients_that_disagree(self):
+        script = "setting two-clients dir dir\ntroupe profile create small\ntroupe profile set small user.note=x"
+        self.assertIn(("profile set small user.note=x", 7, "state"), self.findings_of(script, {"profile set": "$real profile set small user.note=y; exit"}))
+
+
+class KnownFaults(unittest.TestCase):
+    def test_each_script_still_shows_its_fault(self):
+        require_root()
+        faults = known_faults.read()
+        self.assertEqual(sorted({fault.file for fault in faults}), sorted(known_faults.DIRECTORY.glob("*.sh")))
+        for fault in faults:
+            with self.subTest(fault.script):
+                script = Script.parse(fault.file.read_text())
+                results = (run_script(script, PROGRAMS) for _ in range(fault.tries))
+                is_shown = any(fault.explains(finding, script) for result in results for finding in result["findings"])
+                self.assertTrue(is_shown, "if it is fixed, take it off the list, and give it a test in the cheapest lane")
+
+
+class Seeds(unittest.TestCase):
+    def explore(self, *arguments):
+        require_root()
+        self.assertEqual(explore.main([*arguments, "--jobs=2", "--shrink=2", f"--output={BIN.parent / 'test-logs/explorer'}"]), 0)
+
+    def test_fixed_seeds(self):
+        self.explore(FIXED_SEEDS)
+
+    def test_new_seeds(self):
+        self.explore("--minutes=10")
+
+
+if __name__ == "__main__":
+    unittest.main()

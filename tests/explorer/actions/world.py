@@ -1,0 +1,104 @@
+"""What happens to the servers without anybody's command. A function that performs it returns why it cannot, or None."""
+
+import signal
+import time
+
+from generation.choosers import values
+from model.command import action
+from model.effects import CutsPower, EndsDaemon, LosesPower
+from model.refs import Ref
+from world.system import within
+
+CLUSTER_SECONDS = 60
+DELAY = "--after {delay}"  # to meet a command that runs at the same time
+
+
+def start(world, hosts):
+    for host in hosts:
+        if not host.is_on:
+            host.power_on()
+        host.spawn_daemon()
+    for host in hosts:
+        host.await_daemon()
+    await_cluster(world)
+
+
+def await_cluster(world):
+    """Until the first member knows which of the others are on, and those that are have a leader."""
+    def is_current():
+        members = world.hosts["a"].api.get("/1.0/cluster/members?recursion=1")
+        has_leader = any("database-leader" in member["roles"] and world.hosts[member["server_name"]].is_on for member in members)
+        return has_leader and all((member["status"] != "Offline") == world.hosts[member["server_name"]].is_on for member in members)
+
+    if world.hosts["a"].api.get("/1.0/cluster")["enabled"]:
+        within(CLUSTER_SECONDS, is_current)
+
+
+def ending(end, starts_again=True):
+    def perform(world, command):
+        host = world.hosts[command["host"]]
+        if not host.is_on:
+            return "the host is off"
+        if not starts_again and not all(each.is_on for each in world.hosts.values()):
+            return "the cluster would lose its quorum"
+        time.sleep(float(command.fields.get("delay", 0)))
+        end(host)
+        return start(world, [host] if starts_again else [])
+    return perform
+
+
+def shut_down(host):
+    host.end_daemon(signal.SIGPWR)
+    host.power_off()
+
+
+def host_of(command):
+    return Ref(command["host"], "")
+
+
+@action("crashes", "restart-daemon {host}", DELAY, name="restart_daemon", program="world", perform=ending(lambda host: host.end_daemon(signal.SIGTERM)))
+@action("crashes", "kill-daemon {host}", DELAY, program="world", perform=ending(lambda host: host.end_daemon(signal.SIGKILL)), weight=3)
+def kill_daemon(command):
+    return [EndsDaemon(host_of(command))]
+
+
+@action("crashes boot", "reboot {host}", DELAY, program="world", perform=ending(shut_down), weight=1.5)
+def reboot(command):
+    return [LosesPower(host_of(command))]
+
+
+@action("member-loss", "switch-off {host:any_member}", DELAY, name="switch_off", program="world", weight=2,
+        perform=ending(lambda host: host.power_off(), starts_again=False))
+@action("crashes boot", "cut-power {host}", DELAY, program="world", perform=ending(lambda host: host.power_off()), weight=1.5)
+def cut_power(command):
+    return [CutsPower(host_of(command))]
+
+
+def switch_on(world, command):
+    host = world.hosts[command["host"]]
+    return "the host is on" if host.is_on else start(world, [host])
+
+
+@action("member-loss", "switch-on {host:any_member}", program="world", perform=switch_on, name="switch_on")
+def returns(command):
+    return [LosesPower(host_of(command))]
+
+
+def pass_time(world, command):
+    """The daemons start again with their clocks just before a full hour, so that schedules come due in their usual way."""
+    hosts = [host for host in world.hosts.values() if host.is_on]
+    for host in hosts:
+        host.end_daemon(signal.SIGTERM)
+    lead_seconds = 2 * len(hosts)
+    hour = (int(world.now()) // 3600 + int(command["hours"])) * 3600
+    world.seconds_ahead = hour - lead_seconds - int(time.time())
+    start(world, hosts)
+    time.sleep(max(hour + 1.5 - world.now(), 0))
+
+
+@action("time", "pass-hours {hours}", program="world", perform=pass_time, weight=4)
+def pass_hours(command):
+    return [EndsDaemon(Ref("*", ""))]
+
+
+values(delay=["0.02", "0.05", "0.1", "0.2", "0.5"], hours=["1", "1", "2", "25"])

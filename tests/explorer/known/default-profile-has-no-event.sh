@@ -1,0 +1,4 @@
+#!/usr/bin/env -S ./dev explore
+# The default profile of a project is created and deleted without an event.
+setting one-server dir dir
+troupe project create staging

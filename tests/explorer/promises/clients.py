@@ -1,0 +1,52 @@
+"""Promise 7: the same words to `troupe` and to `lxc` leave the same state, files and exit status, but for the released differences.
+
+In the setting two-clients, each command runs through `troupe` on the server a and through `lxc` on the server b."""
+
+import dataclasses
+import re
+
+from model.change import Finding, fields_of
+from world.settings import BYSTANDER
+
+UNKNOWN_TO_LXC = re.compile(r"unknown (flag|command|shorthand)|Invalid number of arguments|^Usage:", re.MULTILINE)
+COMPARED_TYPES = re.compile(r"instance.*|storage_.*|profile|project|network.*|image_alias|server")
+OWN_VALUES = re.compile(r".*_at|source|target|core\.https_address|ipv[46]\.address|image\..*")  # each server chooses these itself
+
+# What the manual's "Coming from LXD" lists, as patterns of commands.
+RELEASED_DIFFERENCES = [
+    r"file push [^-]\S* \S+/srv$",  # a directory as the target, without a slash
+    r"publish .*--reuse",
+]
+
+
+def is_comparable(words):
+    return not any(re.match(pattern, " ".join(words)) for pattern in RELEASED_DIFFERENCES)
+
+
+def after_step(change):
+    if [execution.command.program for execution in change.executions] != ["lxc", "troupe"]:
+        return
+    lxc, troupe = (execution.outcome for execution in change.executions)
+    if (lxc.status == 0) != (troupe.status == 0):
+        said = (lxc if lxc.status else troupe).errors.strip()
+        yield Finding(7, "exit-status", f"troupe ends with {troupe.status} and lxc with {lxc.status}: {said:.200}")
+        return
+    ours, theirs = (facts_of(change.after, site) for site in "ab")
+    for fact in sorted(ours.keys() | theirs.keys()):
+        if ours.get(fact) != theirs.get(fact):
+            yield Finding(7, "state", f"{fact} is {ours.get(fact)!r:.100} after troupe, and {theirs.get(fact)!r:.100} after lxc")
+            return
+
+
+def facts_of(state, site):
+    facts = {}
+    for resource in state.resources.values():
+        ref = resource.ref
+        if ref.site != site or ref.project == BYSTANDER or not COMPARED_TYPES.fullmatch(resource.type):
+            continue
+        name = str(dataclasses.replace(ref, site=""))[1:]
+        facts[name] = resource.status or "there"
+        facts |= {f"{name} {'.'.join(field)}": value for field, value in fields_of(resource.body).items() if value and not OWN_VALUES.fullmatch(field[-1])}
+        if content := state.contents.get(resource.key):
+            facts |= {f"{name} {path}": text for path, text in content.files}
+    return facts

@@ -1,0 +1,122 @@
+"""A server's host: namespaces with an init process, a disk that outlasts them, and a port at the switch."""
+
+import os
+import shlex
+import signal
+import socket
+import subprocess
+import uuid
+
+from world import cgroups
+from world.api import Api
+from world.system import SetUpError, mount_new_disk, namespace_of, processes, read_process, run, socket_in_network_of, within
+
+SWITCH_ADDRESS = "10.77.0.254"
+RESOLVER_ADDRESS = ("127.0.0.53", 53)
+UPLINK = "eth0"
+SPARE_INTERFACES = {"vx0": "link add vx0 type vxlan id 5 dstport 4789", "tap0": "tuntap add tap0 mode tap"}
+DISK_MIB = 4096
+START_SECONDS = 120
+
+# A sysfs shows the interfaces of the namespace that has mounted it. The kernel lets a container mount /proc only if one without covered files exists.
+BOOT = """
+set -e
+hostname {name}
+mount --bind {disk} /var/lib
+mount --bind {disk}/srv /srv
+mount -t tmpfs -o mode=755 run /run
+umount --recursive --lazy /sys
+mount -t sysfs sysfs /sys
+mount -t tmpfs -o mode=755 cgroup /sys/fs/cgroup
+{mount_cgroups}
+if [ -d /sys/kernel/security ]; then mount -t securityfs securityfs /sys/kernel/security; fi
+if [ -e /sys/fs/cgroup/cgroup.procs ]; then mkdir /sys/fs/cgroup/init; echo 1 >/sys/fs/cgroup/init/cgroup.procs; fi
+mkdir /run/proc
+mount -t proc proc /run/proc
+echo {boot_id} >/run/boot_id
+mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
+set +e
+echo booted
+"""
+
+
+class Host:
+    def __init__(self, world, name, number):
+        self.world, self.name, self.address = world, name, f"10.77.0.{number}"
+        self.disk = world.directory / name
+        self.log = world.directory / f"{name}.log"
+        self.api = Api(self.disk / "troupe/unix.socket")
+        self.holder = self.pid = self.resolver = None
+        mount_new_disk(self.disk, DISK_MIB)
+        for directory in ("one", "two"):
+            (self.disk / "srv" / directory).mkdir(parents=True)
+
+    @property
+    def is_on(self):
+        return self.holder is not None
+
+    def entered(self, *words):
+        """The command line that runs a program on this host."""
+        return ["nsenter", f"--target={self.pid}", "--mount", "--net", "--uts", "--ipc", "--pid", *words]
+
+    def run(self, *words, stdin=""):
+        return run(*self.entered(*words), stdin=stdin)
+
+    def power_on(self):
+        """The init process is a shell that runs what it reads."""
+        join = "".join(f"echo $$ >{directory}/cgroup.procs; " for directory in cgroups.create(self.world.name, self.name))
+        unshare = "unshare --mount --net --uts --ipc --cgroup --pid --mount-proc --kill-child bash"
+        self.holder = subprocess.Popen(["sh", "-ec", f"{join} exec {unshare} 2>>{self.log}"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        mount_cgroups = "\n".join(hierarchy.mount_command() for hierarchy in cgroups.hierarchies())
+        self._tell_init(BOOT.format(name=self.name, disk=self.disk, mount_cgroups=mount_cgroups, boot_id=uuid.uuid4()))
+        if self.holder.stdout.readline() != "booted\n":
+            raise SetUpError(f"the host {self.name} does not boot")
+        own = namespace_of(self.holder.pid, "pid_for_children")
+        self.pid = min(pid for pid in processes() if namespace_of(pid, "pid") == own)
+        self._make_room_for_controllers()
+        self._plug_in()
+
+    def _make_room_for_controllers(self):
+        """With cgroup v2 alone, the host's root cgroup must have no process."""
+        leaf = cgroups.hierarchies()[0].path / self.world.name / self.name / "init"
+        if leaf.exists():
+            (leaf / "cgroup.procs").write_text(str(self.holder.pid))
+
+    def _plug_in(self):
+        run("ip", "-batch", "-", stdin=f"link add port-{self.name} type veth peer name {UPLINK} netns {self.pid}\n"
+                                       f"link set port-{self.name} master switch up\n")
+        commands = ["link set lo up", f"address add {self.address}/24 dev {UPLINK}", f"link set {UPLINK} up",
+                    f"route add default via {SWITCH_ADDRESS}", *SPARE_INTERFACES.values()]
+        self.run("ip", "-batch", "-", stdin="\n".join(commands))
+        self.resolver = self.socket(socket.SOCK_DGRAM)
+        self.resolver.bind(RESOLVER_ADDRESS)
+
+    def _tell_init(self, commands):
+        self.holder.stdin.write(commands + "\n")
+        self.holder.stdin.flush()
+
+    def socket(self, kind):
+        return socket_in_network_of(self.pid, kind)
+
+    def power_off(self):
+        run("ip", "link", "delete", f"port-{self.name}")
+        self.resolver.close()
+        os.kill(self.pid, signal.SIGKILL)
+        cgroups.remove(self.world.name, self.name)
+        self.holder.communicate()
+        self.holder = self.pid = None
+
+    def spawn_daemon(self):
+        variables = [f"{name}={value}" for name, value in self.world.daemon_environment().items()]
+        words = ["setsid", "--fork", "env", *variables, str(self.world.daemon), "--dir", "/var/lib/troupe"]
+        self._tell_init(f"{shlex.join(words)} </dev/null >>{self.log} 2>&1")
+
+    def await_daemon(self):
+        if not within(START_SECONDS, self.api.answers):
+            raise SetUpError(f"the daemon of {self.name} does not start")
+
+    def end_daemon(self, number):
+        """Sends that signal, and waits for the daemon's end. False: it goes on running."""
+        pid = self.api.daemon_pid()
+        os.kill(pid, number)
+        return within(START_SECONDS, lambda: not read_process(pid, "cmdline"))

@@ -1,0 +1,115 @@
+"""The servers with which a run begins."""
+
+import concurrent.futures
+import dataclasses
+import json
+
+from world.system import SetUpError, within
+from world.world import SHARED_POOL_DIRECTORY
+
+POOLS = ("main", "spare")
+NETWORK = "lan"
+SUBNET = "10.88.0"
+PROJECTS = ("default", "shop", "acme")  # the operator's. The user `tenant` is restricted to acme
+BYSTANDER = "bystander"  # another tenant's project
+SECRET = "secret-of-the-bystander"
+POOL_SIZES = {"dir": "200MiB", "btrfs": "400MiB"}
+TENANT_CONFIG = ["restricted=true", "features.images=false", "features.profiles=true", "restricted.snapshots=allow", "restricted.backups=allow",
+                 "restricted.networks.filtering=true"]
+
+
+@dataclasses.dataclass(frozen=True)
+class Setting:
+    name: str
+    hosts: str
+    is_cluster: bool = False
+
+    @property
+    def sites(self):
+        """A site has one database: it is a single server, or a cluster with the name of its first host."""
+        return self.hosts[0] if self.is_cluster else self.hosts
+
+    def site_of(self, user):
+        return user if user in self.sites else self.sites[0]
+
+
+SETTINGS = {each.name: each for each in (
+    Setting("one-server", "a"),
+    Setting("two-servers", "ab"),
+    Setting("two-clients", "ab"),  # each command runs through `troupe` on a, and through `lxc` on b
+    Setting("cluster", "abc", is_cluster=True),
+)}
+
+
+def set_up(world, setting, drivers):
+    """`drivers` are those of the pools. In a cluster, the pool `main` is shared."""
+    for host in world.hosts.values():
+        host.power_on()
+        host.spawn_daemon()
+    for host in world.hosts.values():
+        host.await_daemon()
+    if setting.is_cluster:
+        form_cluster(world)
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        list(threads.map(lambda site: furnish(world, setting, site, drivers), setting.sites))
+    if setting.name == "two-servers":
+        for host, other in ("ab", "ba"):
+            world.must(host, "remote", "add", other, trust_token(world, other, f"root-on-{host}"))
+    world.must("tenant", "remote", "add", "provider", trust_token(world, "a", "tenant", "--restricted", "--projects", "acme"))
+    world.must("tenant", "remote", "switch", "provider")
+    world.must("tenant", "project", "switch", "acme")
+
+
+def trust_token(world, host, name, *options):
+    return world.must(host, "config", "trust", "add", "--name", name, *options).split()[-1]
+
+
+def form_cluster(world):
+    first, *others = world.hosts
+    world.must(first, "cluster", "enable", first)
+    world.must(first, "config", "set", "cluster.offline_threshold=10")
+    for host in others:
+        world.must(host, "cluster", "join", world.must(first, "cluster", "add", host).split()[-1])
+
+    def has_all_voters():
+        return all("database" in member["roles"] for member in world.hosts[first].api.get("/1.0/cluster/members?recursion=1"))
+
+    if not within(60, has_all_voters):
+        raise SetUpError("the cluster does not get three voters")
+
+
+def furnish(world, setting, site, drivers):
+    members = [f"--target={host}" for host in world.hosts] if setting.is_cluster else []
+    if not setting.is_cluster:
+        world.must(site, "config", "set", f"core.https_address={world.hosts[site].address}:8443")
+    for pool, driver in zip(POOLS, drivers):
+        create_pool(world, site, members, pool, driver)
+    for member in members:
+        world.must(site, "network", "create", NETWORK, member)
+    world.must(site, "network", "create", NETWORK, f"ipv4.address={SUBNET}.1/24", "ipv6.address=none")
+    world.must(site, "image", "import", "../guest.tar", "--alias", "guest")
+    devices = {"root": {"type": "disk", "path": "/", "pool": POOLS[0]}, "eth0": {"type": "nic", "name": "eth0", "network": NETWORK}}
+    world.must(site, "project", "create", "shop", "features.images=false", "features.profiles=false", "features.storage.volumes=true")
+    for project in ("acme", BYSTANDER):
+        world.must(site, "project", "create", project, *TENANT_CONFIG)
+    for project in ("default", "acme", BYSTANDER):
+        world.must(site, "profile", "edit", "default", "--project", project, stdin=json.dumps({"devices": devices}))
+    if site == setting.sites[0]:
+        add_bystander(world, site, members[:1])
+
+
+def create_pool(world, site, members, pool, driver):
+    is_shared = bool(members) and pool == POOLS[0]
+    local_config = [f"source={SHARED_POOL_DIRECTORY}"] if is_shared else [f"size={POOL_SIZES[driver]}"]
+    for member in members:
+        world.must(site, "storage", "create", pool, driver, *local_config, member)
+    world.must(site, "storage", "create", pool, driver, *(["dir.shared=true"] if is_shared else [] if members else local_config))
+
+
+def add_bystander(world, site, target):
+    """One instance runs, and one is stopped but has had an address."""
+    for name in ("shop-floor", "archive"):
+        world.must(site, "launch", "guest", name, "--project", BYSTANDER, "--config", f"environment.PASSWORD={SECRET}", *target)
+    world.must(site, "exec", "shop-floor", "--project", BYSTANDER, "--", "echo", SECRET)
+    world.must(site, "wait", "archive", "ipv4", "--project", BYSTANDER)
+    world.must(site, "stop", "archive", "--project", BYSTANDER)

@@ -1,0 +1,119 @@
+"""The hosts of one run, their switch, their common disks, and the clients that talk to them.
+
+It must be created in a process that has mount, network and process namespaces of its own. Nothing in it has a route out."""
+
+import dataclasses
+import glob
+import os
+import pathlib
+import subprocess
+import time
+
+from world import images
+from world.host import SWITCH_ADDRESS, Host
+from world.system import SetUpError, mount_new_disk, run
+from world.witness import Witness
+
+COMMAND_SECONDS = 150
+TIMED_OUT = -1
+SHARED_POOL_DIRECTORY = "/mnt/shared"
+BACKUP_DIRECTORY = pathlib.Path("/mnt/backups")
+
+
+@dataclasses.dataclass(frozen=True)
+class Programs:
+    directory: pathlib.Path  # of any build
+    guest: pathlib.Path
+    daemon: str = "trouped"
+
+
+@dataclasses.dataclass(frozen=True)
+class Outcome:
+    status: int
+    output: str = ""
+    errors: str = ""
+
+    @property
+    def text(self):
+        return self.output + self.errors
+
+
+class World:
+    def __init__(self, name, programs, host_names):
+        assert os.getpid() == 1, "it would hide directories of the real machine"
+        self.name = name
+        self.directory = pathlib.Path("/mnt/hosts")
+        self.home = pathlib.Path("/mnt/home")
+        self.seconds_ahead = 0
+        self._mount_disks(programs)
+        self.programs = pathlib.Path("/mnt/programs") / programs.directory.name
+        self.daemon = self.programs / programs.daemon
+        run("ip", "-batch", "-", stdin=f"link set lo up\nlink add switch up type bridge mcast_snooping 0\naddress add {SWITCH_ADDRESS}/24 dev switch\n")
+        self._add_files_of_clients()
+        self.registry_certificate = images.serve_registry(self.directory / "guest", self.directory)
+        self.hosts = {host: Host(self, host, number) for number, host in enumerate(host_names, 1)}
+        self.witness = Witness(self.hosts)
+
+    def _mount_disks(self, programs):
+        """All disks are in memory, and vanish with the namespace. The state of a real daemon on this machine is hidden."""
+        guest = programs.guest.read_bytes()
+        build = os.open(programs.directory.parent, os.O_PATH)  # it can be below a directory that is about to be hidden
+        run("mount", "-t", "tmpfs", "-o", "mode=755,size=80%", "explorer", "/mnt")
+        for directory in (self.directory, self.home, BACKUP_DIRECTORY, pathlib.Path("/mnt/programs")):
+            directory.mkdir()
+        run("mount", "--no-canonicalize", "--bind", f"/proc/{os.getpid()}/fd/{build}", "/mnt/programs")
+        os.close(build)
+        for mount_point in reversed(run("findmnt", "--raw", "--noheadings", "--output=TARGET").split()):
+            if mount_point.startswith(("/tmp/", "/var/tmp/", "/var/lib/")):  # a copy here would keep the disk of another test or daemon busy
+                subprocess.run(["umount", "--lazy", mount_point], stderr=subprocess.DEVNULL)
+        for directory in ("/var/lib", "/run"):
+            run("mount", "-t", "tmpfs", "-o", "mode=755", "hidden", directory)
+        (self.directory / "guest").write_bytes(guest)
+        mount_new_disk(pathlib.Path(SHARED_POOL_DIRECTORY), 400)
+
+    def _add_files_of_clients(self):
+        """A client runs in `files`, and has its archives above that. `lxc` has its own, so that both can write an archive of one name."""
+        image = images.system_image(self.directory / "guest")
+        for directory in (self.home, self.home / "lxc"):
+            (directory / "files/site").mkdir(parents=True)
+            for page in ("files/page", "files/site/page"):
+                (directory / page).write_text("page\n")
+            (directory / "guest.tar").write_bytes(image)
+
+    def now(self):
+        """By the daemons' clocks."""
+        return time.time() + self.seconds_ahead
+
+    def daemon_environment(self):
+        variables = {"SSL_CERT_FILE": self.registry_certificate, "TROUPE_LXCFS": "none", "TZ": "UTC"}
+        if self.seconds_ahead:
+            libraries = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")
+            if not libraries:
+                raise SetUpError("time can only pass with Debian's package libfaketime")
+            variables |= {"LD_PRELOAD": libraries[0], "FAKETIME": f"+{self.seconds_ahead}", "FAKETIME_DONT_FAKE_MONOTONIC": 1, "NO_FAKE_STAT": 1}
+        return variables
+
+    def client(self, user, words, stdin=""):
+        """Runs `troupe` or `lxc`. The user is root on the host of that name, or else has a computer and a configuration of their own."""
+        variables = {"PATH": f"{self.programs}:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": self.home, "LC_ALL": "C.UTF-8", "TZ": "UTC", "EDITOR": "false"}
+        command = ["env", f"--chdir={self.home}/{'lxc/' * (words[0] == 'lxc')}files", *words]
+        if user in self.hosts:
+            if not self.hosts[user].is_on:
+                return Outcome(255, errors=f"Error: the host {user} is off\n")
+            command = self.hosts[user].entered(*command)
+        variables["LXD_CONF"] = self.home / f".config/{user}"
+        if words[0] == "lxc":
+            variables["LXD_DIR"] = "/var/lib/troupe"
+        try:
+            done = subprocess.run(command, input=stdin, capture_output=True, text=True, errors="replace", timeout=COMMAND_SECONDS,
+                                  env={name: str(value) for name, value in variables.items()})
+        except subprocess.TimeoutExpired:
+            return Outcome(TIMED_OUT)
+        return Outcome(done.returncode, done.stdout, done.stderr)
+
+    def must(self, user, *words, stdin=""):
+        """Runs `troupe` for the set-up, and returns its output."""
+        outcome = self.client(user, ["troupe", *words], stdin)
+        if outcome.status != 0:
+            raise SetUpError(f"troupe {' '.join(words)}: {outcome.text.strip()}")
+        return outcome.output
