@@ -146,7 +146,7 @@ class Checks(unittest.TestCase):
             "restore web": "exit",
             "snapshot rename": "$real delete web/tuesday",
             "config set web": "$real config set db user.note=x; exit",
-            "pause db": "$real delete test --force",
+            "pause db": "sleep 1; $real delete test --force",
             "resume db": "$real config set archive user.note=x --project bystander",
             "rename web": "exit 1"})
         self.assertEqual(found, {

@@ -53,9 +53,10 @@ def exec_with_input(command):
     return [Prints(command.ref("instance"), command.stdin)]
 
 
-@action("space", "exec {instance:running} -- fill / {percent}", weight=3)
+@action("space", "exec {instance:running} -- fill {path:filled_path} {percent}", weight=3)
 def fill(command):
     return [FillsPool(command.ref("instance"))]
 
 
-values(file=["one", "two words"], local_directory=["site", "site/", "."], redirection=["2>&1", "2>&-", "<&-"], percent=["0", "30", "47", "47", "92", "100"])
+values(file=["one", "two words"], local_directory=["site", "site/", "."], redirection=["2>&1", "2>&-", "<&-"],
+       filled_path=["/", "/", "/", "/data", "/mnt/one"], percent=["0", "30", "47", "47", "92", "100"])

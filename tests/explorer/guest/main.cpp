@@ -30,7 +30,7 @@ constexpr std::uint16_t service_port = 7;
 
 /// The key has the mount point and the identity of its directory, because another disk can be mounted there at any
 /// time.
-using stores = std::map<std::tuple<std::string, dev_t, ino_t>, store>;
+using stores = std::map<std::tuple<std::string, std::uint32_t, std::uint64_t>, store>;
 
 void open_pipe(int descriptor) {
   std::array<int, 2> ends{};
@@ -82,21 +82,29 @@ bool is_data(const mntent& mount) {
   return is_disk && std::string_view{mount.mnt_type} != "tmpfs" && hasmntopt(&mount, "rw") != nullptr;
 }
 
-void follow_mounts(stores& open) {
+/// Moves the store of this mount from `known` to `mounted`, or creates it there.
+void keep_store(const char* mount_point, stores& known, stores& mounted) {
+  int mount = open(mount_point, O_PATH | O_CLOEXEC);
+  struct statx status {};
+  if (statx(mount, "", AT_EMPTY_PATH, STATX_INO, &status) == 0 &&
+      (status.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0) {
+    stores::key_type key{mount_point, status.stx_dev_minor, status.stx_ino};
+    if (auto found = known.extract(key))
+      mounted.insert(std::move(found));
+    else if (mounted.try_emplace(key, mount_point, mount).second)
+      return;
+  }
+  close(mount);
+}
+
+void follow_mounts(stores& known) {
   stores mounted;
   FILE* table = setmntent("/proc/self/mounts", "re");
   if (table == nullptr) return;
-  while (const mntent* mount = getmntent(table)) {
-    struct stat status {};
-    if (!is_data(*mount) || stat(mount->mnt_dir, &status) != 0) continue;
-    stores::key_type key{mount->mnt_dir, status.st_dev, status.st_ino};
-    if (auto known = open.extract(key))
-      mounted.insert(std::move(known));
-    else
-      mounted.try_emplace(key, mount->mnt_dir);
-  }
+  while (const mntent* mount = getmntent(table))
+    if (is_data(*mount)) keep_store(mount->mnt_dir, known, mounted);
   endmntent(table);
-  open.swap(mounted);
+  known.swap(mounted);
 }
 
 std::string new_run() {
@@ -115,11 +123,11 @@ int serve(std::string_view role) {
   if (role == "init") start_dhcp_client();
 
   std::minstd_rand random{std::random_device{}()};
-  stores open;
+  stores mounted;
   unsigned last = role == "broken" ? records_until_failure : ~0U;
   for (unsigned number = 1; number <= last; ++number) {
-    follow_mounts(open);
-    for (auto& [key, each] : open) each.write_record(number, run, random);
+    follow_mounts(mounted);
+    for (auto& [key, each] : mounted) each.write_record(number, run, random);
     answer_clients(listener, run);
     while (waitpid(-1, nullptr, WNOHANG) > 0) {
     }

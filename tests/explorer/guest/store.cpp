@@ -32,7 +32,14 @@ bool write_synced(int file, const std::string& data, off_t offset) {
 
 } // namespace
 
-store::store(const std::string& mount_point) : mount_point_(mount_point), directory_(mount_point + "/store") {}
+store::store(std::string mount_point, int mount)
+    : mount_point_(std::move(mount_point)), mount_(mount),
+      directory_("/proc/self/fd/" + std::to_string(mount) + "/store") {}
+
+store::~store() {
+  close_files();
+  close(mount_);
+}
 
 void store::write_record(unsigned number, const std::string& run, std::minstd_rand& random) {
   if (segment_.empty() && !(lock() && open_files(next_segment(run)))) return close_files();

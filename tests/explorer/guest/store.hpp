@@ -13,10 +13,12 @@ namespace guest {
 /// follows it. A segment is what one guest writes from opening a store until it closes it.
 class store {
 public:
-  explicit store(const std::string& mount_point);
+  /// `mount` is a descriptor of the mount point, and belongs to the store. A path would lead elsewhere once the disk is
+  /// detached.
+  store(std::string mount_point, int mount);
   store(const store&) = delete;
   store& operator=(const store&) = delete;
-  ~store() { close_files(); }
+  ~store();
 
   /// Writes the record with this number. Waits for a later call while the store is locked by another guest, or cannot
   /// be written.
@@ -29,6 +31,7 @@ private:
   bool append(unsigned number, bool precedes_edit);
 
   std::string mount_point_;
+  int mount_;
   std::string directory_;
   std::string segment_; // empty while the store is closed
   int log_ = -1;

@@ -108,19 +108,19 @@ def is_shared(volume, state):
 
 
 def check_one_instant(change):
-    """A guest writes each number to all of its disks before the next."""
+    """A guest writes each number to its root disk, then to its other disks, and then goes on to the next."""
     for instance in change.after.of_type("instance"):
-        volumes = [change.after.resources.get(change.after.source_of(instance, disk)) for disk in instance.writable_disks().values()]
-        holders = [instance, *(volume for volume in volumes if volume and not is_shared(volume, change.after))]
-        records = {holder.ref: record for holder in holders if (record := last_copied_record(holder, change))}
-        numbers = [number for segment, number in records.values() if instance.ref in records and run_of(segment) == run_of(records[instance.ref][0])]
-        if numbers and max(numbers) - min(numbers) > 1:
-            yield Finding(2, "disks-apart", f"the disks of {instance.ref} are of different instants")
+        root = last_copied_record(instance, change)
+        for disk in instance.writable_disks().values() if root else ():
+            volume = change.after.resources.get(change.after.source_of(instance, disk))
+            record = volume and not is_shared(volume, change.after) and last_copied_record(volume, change)
+            if record and run_of(record[0]) == run_of(root[0]) and root[1] - record[1] not in (0, 1):
+                yield Finding(2, "disks-apart", f"{instance.ref} and {volume.ref} are of different instants")
 
 
 def last_copied_record(holder, change):
     """None unless this step has put it there, and its guest went on writing afterwards. A disk that was detached earlier ends earlier."""
     content = change.after.contents[holder.key]
     segment, number = content.log.up_to(dict.fromkeys(change.before.synced, math.inf)).last
-    is_comparable = segment and content != change.before.contents.get(holder.key) and number + 1 < change.after.synced[segment]
+    is_comparable = segment and content != change.before.contents.get(holder.key) and number < change.after.synced_afterwards[segment]
     return (segment, number) if is_comparable else None

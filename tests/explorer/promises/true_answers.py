@@ -7,7 +7,7 @@ from model.effects import LosesPower
 from model.refs import is_true
 from model.state import COPIES, HOLDERS
 from promises.data_stays import is_planned, is_spent, is_temporary, loss_of
-from world.settings import BYSTANDER
+from world.settings import BYSTANDER, POOLS
 from world.world import TIMED_OUT
 
 MISUSE = 2  # the client's exit status
@@ -89,6 +89,8 @@ def happens_by_itself(difference, change):
         return True
     if difference.what == "created":
         return resource.type == "backup" or bool(resource.type.endswith("snapshot") and parent and parent.config.get("snapshots.schedule"))
+    if difference.what == "location" and resource.type == "storage_volume" and resource.pool == POOLS[0]:
+        return True  # a volume of the shared pool goes to the member that needs it
     if difference.what in ("status", "location") and resource.type in HOLDERS:
         return is_unsteady(resource, change) or is_autostart(difference, change)
     return False

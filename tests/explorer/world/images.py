@@ -27,6 +27,7 @@ esac
 
 FILL = """#!/bin/sh
 # fill MOUNT PERCENT: writes a file so that its file system is that full, with at most 400 MiB.
+[ -d "$1/store" ] || { echo "$1 is no disk" >&2; exit 1; }
 rm -f "$1/store/n-bulk"
 set -- "$1" "$2" $(stat -f -c '%b %a %S' "$1")
 mib=$((($4 - $3 * (100 - $2) / 100) * $5 / 1048576))
