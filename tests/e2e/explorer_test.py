@@ -83,7 +83,7 @@ class Scripts(unittest.TestCase):
             stops = [number for number, step in enumerate(candidate.steps) if step[0].words[:2] == ("stop", "cause")]
             return {"step": stops[0], "text": "it is wrong"} if stops and causes[0] in candidate.steps else None
 
-        commands = [{"step": number, "has_succeeded": True} for number in range(len(script.steps))]
+        commands = [{"step": number, "has_succeeded": True, "resources": []} for number in range(len(script.steps))]
         self.assertEqual(list(Shrinker(find, script, find(script), 60).shrink(commands)[0].steps), needed)
 
     def test_a_long_run_names_the_actions_that_have_never_succeeded(self):

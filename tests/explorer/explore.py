@@ -52,7 +52,7 @@ def parse_arguments(arguments):
     parser.add_argument("--jobs", type=int, default=2 * os.cpu_count(), help="runs at a time")
     parser.add_argument("--programs", type=pathlib.Path, default=own_programs, metavar="DIRECTORY", help="those of another build")
     parser.add_argument("--pools", metavar="DRIVER,DRIVER", help="the drivers of the two pools, instead of the seed's choice")
-    parser.add_argument("--shrink", type=float, default=3, metavar="MINUTES", help="for each kind of failure; 0 does not shrink")
+    parser.add_argument("--shrink", type=float, default=5, metavar="MINUTES", help="for each kind of failure; 0 does not shrink")
     parser.add_argument("--output", type=pathlib.Path, default=SOURCES / "build/explorer", metavar="DIRECTORY", help="for failing scripts and the report")
     parser.add_argument("--with-known", action="store_true", help="report the known faults too")
     parser.add_argument("--print", action="store_true", help="only print the scripts")

@@ -151,10 +151,13 @@ class Session:
 
 
 def record_of(number, execution, change):
-    """For the report of the pairs: the resources that the command has acted on, or has tried to."""
+    """For the report and the shrinking: the resources that the command has acted on or has tried to, with the volumes of its instances."""
     refs = [ref for effect in execution.effects for ref in effect.refs()]
     resources = {each.key: each for state in (change.before, change.after) for each in state.resources.values()
                  if any(ref.covers(each.ref) or each.ref.covers(ref) for ref in refs) and each.ref.project != settings.BYSTANDER}
     resources |= {each.resource.key: each.resource for each in change.differences if len(change.executions) == 1 and each.what == "status"}
+    for instance in [each for each in resources.values() if each.type == "instance"]:
+        volumes = (change.after.resources.get(change.after.source_of(instance, disk)) for disk in instance.writable_disks().values())
+        resources |= {volume.key: volume for volume in volumes if volume}
     return {"step": number, "action": execution.command.action.name, "has_succeeded": execution.has_succeeded, "said": execution.outcome.errors[-300:],
             "resources": [[each.type, "/".join(key)] for key, each in resources.items() if not each.type.endswith("snapshot")]}

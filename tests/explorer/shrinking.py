@@ -18,7 +18,10 @@ class Shrinker:
         steps = self.script.steps[:self.finding["step"] + 1]
         self.script = dataclasses.replace(self.script, steps=steps)
         succeeded = {each["step"] for each in commands if each["has_succeeded"]} | {self.finding["step"]}
-        self._try([step for number, step in enumerate(steps) if number in succeeded])
+        related = steps_leading_to(self.finding["step"], [each for each in commands if each["step"] in succeeded])
+        for numbers in (related, succeeded):
+            if self._try([step for number, step in enumerate(steps) if number in numbers]):
+                break
         self._keep_related_steps()
         size = len(self.script.steps) // 2
         while size:
@@ -55,6 +58,17 @@ class Shrinker:
             steps = self.script.steps
             if not any(self._try(steps[:number] + simpler + steps[number + 1:]) for simpler in simpler_forms(steps[number])):
                 number += 1
+
+
+def steps_leading_to(last, commands):
+    """The numbers of the steps that have acted on the last step's resources, or on those from which these came."""
+    numbers, wanted = {last}, set()
+    for command in sorted(commands, key=lambda each: -each["step"]):
+        resources = {key for type_name, key in command["resources"] if type_name != "storage_pool"}
+        if command["step"] == last or (command["step"] < last and resources & wanted):
+            numbers.add(command["step"])
+            wanted |= resources
+    return numbers
 
 
 def words_of(line):
