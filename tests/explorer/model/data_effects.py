@@ -206,7 +206,7 @@ class WritesFile(Effect):
 
 @dataclasses.dataclass(frozen=True)
 class SharesDisk(Effect):
-    """The user gives the instance a disk at each of these paths, whoever else may write to it."""
+    """The user gives the instance a disk at each of these paths, even if other instances write to it."""
 
     paths: tuple[str, ...]
 
@@ -216,7 +216,7 @@ class SharesDisk(Effect):
 
 
 class LeavesStack(Effect):
-    """These instances no longer have their disks by the user's wish. A later SharesDisk gives them back."""
+    """The user's file no longer attaches the disks of these instances, unless a later SharesDisk says so."""
 
     def remember(self, change):
         for instance in change.after.below(self.ref):

@@ -143,7 +143,7 @@ def check_statuses(change):
 
 
 def check_starts(change):
-    """A setting that forbids a start holds for as long as it is set, whoever starts the instance."""
+    """A setting that forbids a start holds for as long as it is set, for clients and for the daemon itself."""
     for guest in change.witness.guests[change.before.guest_count:change.after.guest_count]:
         instance = change.instance_of(guest)
         if instance and change.after.sees(guest.host) and all(forbids_start(instance, state) for state in (change.before, change.after)):
