@@ -68,7 +68,7 @@ def release(ref, api):
 
 
 def leftovers_on(host):
-    state = host.disk / "troupe"
+    state = host.state
     interfaces = {line.split()[0].partition("@")[0] for line in host.run("ip", "-brief", "link").splitlines()}
     found = [f"interface {name}" for name in sorted(interfaces - {"lo", UPLINK, *SPARE_INTERFACES}) if not name.endswith(("tnl0", "sit0", "tunl0"))]
     found += [f"file {path.relative_to(state)}" for name in DATA_DIRECTORIES for path in (state / name).rglob("*") if path.is_file()][:5]

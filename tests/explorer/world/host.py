@@ -15,6 +15,7 @@ SWITCH_ADDRESS = "10.77.0.254"
 RESOLVER_ADDRESS = ("127.0.0.53", 53)
 UPLINK = "eth0"
 SPARE_INTERFACES = {"vx0": "link add vx0 type vxlan id 5 dstport 4789", "tap0": "tuntap add tap0 mode tap"}
+STATE_DIRECTORY = "/var/lib/explored"  # the tests of the packages look for the usual path among the loop devices of the whole kernel
 DISK_MIB = 4096
 START_SECONDS = 120
 
@@ -45,7 +46,8 @@ class Host:
         self.world, self.name, self.address = world, name, f"10.77.0.{number}"
         self.disk = world.directory / name
         self.log = world.directory / f"{name}.log"
-        self.api = Api(self.disk / "troupe/unix.socket")
+        self.state = self.disk / os.path.basename(STATE_DIRECTORY)
+        self.api = Api(self.state / "unix.socket")
         self.holder = self.pid = self.resolver = None
         mount_new_disk(self.disk, DISK_MIB)
         for directory in ("one", "two"):
@@ -108,7 +110,7 @@ class Host:
 
     def spawn_daemon(self):
         variables = [f"{name}={value}" for name, value in self.world.daemon_environment().items()]
-        words = ["setsid", "--fork", "env", *variables, str(self.world.daemon), "--dir", "/var/lib/troupe"]
+        words = ["setsid", "--fork", "env", *variables, str(self.world.daemon), "--dir", STATE_DIRECTORY]
         self._tell_init(f"{shlex.join(words)} </dev/null >>{self.log} 2>&1")
 
     def await_daemon(self):

@@ -10,7 +10,7 @@ import subprocess
 import time
 
 from world import images
-from world.host import SWITCH_ADDRESS, Host
+from world.host import STATE_DIRECTORY, SWITCH_ADDRESS, Host
 from world.system import SetUpError, mount_new_disk, run
 from world.witness import Witness
 
@@ -101,9 +101,8 @@ class World:
             if not self.hosts[user].is_on:
                 return Outcome(255, errors=f"Error: the host {user} is off\n")
             command = self.hosts[user].entered(*command)
+            variables |= {"TROUPE_DIR": STATE_DIRECTORY, "LXD_DIR": STATE_DIRECTORY}
         variables["LXD_CONF"] = self.home / f".config/{user}"
-        if words[0] == "lxc":
-            variables["LXD_DIR"] = "/var/lib/troupe"
         try:
             done = subprocess.run(command, input=stdin, capture_output=True, text=True, errors="replace", timeout=COMMAND_SECONDS,
                                   env={name: str(value) for name, value in variables.items()})
