@@ -9,6 +9,7 @@
 #include "actors/instances/instance_relocation.hpp"
 #include "actors/instances/instances.hpp"
 #include "actors/instances/recorded_idmap.hpp"
+#include "actors/instances/snapshot_order.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/id_ranges.hpp"
@@ -129,6 +130,7 @@ outcome<void> add_snapshots(saga& plan, const snapshot& records, const project_f
   if (request.index->what.snapshots.empty()) return {};
   if (auto good = check_snapshots_allowed(in); !good) return good;
   std::set<std::string> names;
+  snapshot_order order;
   for (auto& each : request.index->what.snapshots) {
     auto name = each.read([](auto s) { return text(s.getName()); });
     auto to = each.read([&](auto s) { return draft_of(request, s); });
@@ -147,6 +149,7 @@ outcome<void> add_snapshots(saga& plan, const snapshot& records, const project_f
       s.setVolume(found ? volume_named(found->volume).name : make_uuid_v4());
       s.setScheduled(found && found->scheduled);
       s.setSize(-1);
+      s.setCreatedAt(order.next_date(s.getCreatedAt()));
     });
     plan.before.push_back({found ? "volume.check" : "volume.create",
                            {{"pool", pool}, {"volume", volume_of(kept)}, {"deferred", "true"}}});

@@ -5,6 +5,7 @@
 #include "actors/images/instance_image.hpp"
 #include "actors/instances/arrivals.hpp"
 #include "actors/instances/instance_copy.hpp"
+#include "actors/instances/snapshot_order.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/instance_records.hpp"
@@ -159,11 +160,17 @@ outcome<std::vector<snapshot_record>> judge_offer(const snapshot& records, const
   auto type = get(step.args, "volume").starts_with("virtual-machines/") ? schema::InstanceType::VIRTUAL_MACHINE
                                                                         : schema::InstanceType::CONTAINER;
   auto profiles = get(step.args, "profiles"); // that the snapshots get instead of their own
+  snapshot_order order;
   for (auto& offered : offers) {
     auto offer = offered;
     if (!profiles.empty()) offer.profiles = parse_json(profiles).get<std::vector<std::string>>();
     bool may_keep = static_cast<size_t>(&offered - offers.data()) < kept_most;
-    if (may_keep && std::ranges::any_of(there, [&](auto& each) { return is_same(each, offer); })) continue;
+    auto same = std::ranges::find_if(there, [&](auto& each) { return is_same(each, offer); });
+    if (may_keep && same != there.end()) {
+      order.next_date(same->read([](auto s) { return s.getCreatedAt(); }));
+      continue;
+    }
+    offer.created_at = order.next_date(offer.created_at);
     auto record = judge(records, in, std::string{get(step.args, "pool")}, type, offer);
     if (!record) return fail(record.error().code, "Snapshot \"" + offer.name + "\": " + record.error().message);
     taken.push_back(in_received_volume(*record, step, taken.size()));

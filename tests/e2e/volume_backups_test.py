@@ -6,7 +6,7 @@ import os
 import tarfile
 import unittest
 
-from backup_file import HEADERS, archive, link
+from backup_file import HEADERS, archive, backup, description, link
 from troupe_e2e import DaemonTest, eventually
 
 
@@ -220,6 +220,16 @@ class OnBtrfs(VolumeBackups, DaemonTest):
             self.assertEqual(self.daemon.lxc_out("file", "pull", f"{instance}/root/file", "-"), "kept")
             self.assertEqual(len(self.daemon.get(f"/1.0/instances/{instance}/snapshots")), 6)
         self.daemon.delete(instance)
+
+    def test_snapshots_of_one_second_keep_their_order(self):
+        """An instance has such dates after LXD has migrated it."""
+        instance, names = self.daemon.name("order"), ["snap9", "snap10", "last"]
+        index = description(instance)
+        index["snapshots"] = [{**index["container"], "name": name, "created_at": "2024-05-06T07:08:09Z"} for name in names]
+        data = backup(instance, index, snapshots=names, more=[(f"backup/snapshots/{name}/rootfs", None) for name in names])
+        self.assertEqual(self.daemon.outcome("POST", "/1.0/instances", data, HEADERS), (200, ""))
+        self.addCleanup(self.daemon.delete, instance)
+        self.assertEqual([url.rsplit("/", 1)[1] for url in self.daemon.get(f"/1.0/instances/{instance}/snapshots")], names)
 
     def test_a_large_hostile_index_is_refused(self):
         aliases = b"a: &a " + b"x" * (2 << 20) + b"\nb: [" + b"*a," * 1000 + b"]"
