@@ -111,7 +111,7 @@ suite(volume_migration extended SECONDS 170 COVERS ${migration} actors/storage/)
 
 # The commands of the manual.
 suite(docs basic COVERS README.md docs/ tests/e2e/docs_)
-suite(docs_backups basic SECONDS 100)
+suite(docs_backups extended FEATURE "the manual's pages on backups" SECONDS 150 COVERS ${backup})
 suite(docs_cluster extended SECONDS 60 COVERS ${cluster})
 suite(docs_lxd extended SECONDS 40 COVERS ${takeover})
 suite(docs_ovn extended SECONDS 20 COVERS ${ovn})
