@@ -27,7 +27,7 @@ from world.records import Log, tear_between
 from world.world import Programs
 
 actions.load()
-PROGRAMS = Programs(BIN.resolve(), BIN.resolve() / "explorer_guest")
+PROGRAMS = Programs.of_build(BIN.resolve(), BIN.resolve())
 FIXED_SEEDS = "1-12"
 
 
@@ -175,6 +175,39 @@ class Checks(unittest.TestCase):
             "profile create": "ip route delete default; ip link add stray type bridge"})
         self.assertLessEqual({(3, "two-writers"), (5, "host-route"), (2, "restore-refused"), (2, "tree-differs"), (2, "torn"), (5, "leftovers")},
                              {finding[1:] for finding in found})
+
+    def test_false_plans_forbidden_starts_and_leaks(self):
+        found = self.findings_of("""setting one-server dir dir
+            troupe launch guest web
+            troupe create guest db
+            troupe create guest test
+            troupe config set web security.protection.start=true
+            troupe stop web
+            troupe profile create small
+            troupe delete db
+            troupe profile create large""", {
+            "profile create small": "$real config unset web security.protection.start; $real start web; $real config set web security.protection.start=true",
+            "delete db --dry-run": "echo 'Error: It is in use' >&2; exit 1",
+            "profile create large": "nft 'add table ip trap; add chain ip trap out { type filter hook output priority 0; udp dport 53 drop; }'",
+            "query provider:/1.0/ids": "echo secret-of-the-bystander; exit",
+            "query provider:/1.0/trash": "echo 'Error: Connection refused' >&2; exit 1"})
+        self.assertLessEqual({(4, "forbidden-start"), (4, "plan-refused"), (5, "host-resolver"), (5, "secret-read"), (5, "tenant-unanswered")},
+                             {finding[1:] for finding in found})
+
+    def test_a_silent_plan_and_copies_that_do_not_start(self):
+        found = self.findings_of("""setting one-server dir dir
+            troupe launch guest web
+            troupe launch guest db
+            troupe launch guest test
+            troupe snapshot web monday
+            troupe snapshot web tuesday
+            troupe stop db
+            troupe delete db""", {
+            "delete db --dry-run": ":",
+            "delete db": "$real delete test --force",
+            "copy web/monday": '$real "$@"; $real file delete restored/sbin/init; exit',
+            "copy web/tuesday": "echo 'Error: Profile \"default\" not found' >&2; exit 1"})
+        self.assertLessEqual({(4, "plan-silent"), (2, "start-refused"), (2, "restore-refused")}, {finding[1:] for finding in found})
 
     def test_clients_that_disagree(self):
         script = "setting two-clients dir dir\ntroupe profile create small\ntroupe profile set small user.note=x"

@@ -3,6 +3,7 @@
 import argparse
 import collections
 import concurrent.futures
+import dataclasses
 import itertools
 import os
 import pathlib
@@ -51,7 +52,7 @@ def parse_arguments(arguments):
     parser.add_argument("--minutes", type=float, help="start no seed after this time (default for new seeds: 10)")
     parser.add_argument("--jobs", type=int, default=2 * os.cpu_count(), help="runs at a time")
     parser.add_argument("--programs", type=pathlib.Path, default=own_programs, metavar="DIRECTORY", help="those of another build")
-    parser.add_argument("--pools", metavar="DRIVER,DRIVER", help="the drivers of the two pools, instead of the seed's choice")
+    parser.add_argument("--pools", metavar="DRIVER,DRIVER", help="the drivers of the two pools, instead of those of the seed or script")
     parser.add_argument("--shrink", type=float, default=5, metavar="MINUTES", help="for each kind of failure; 0 does not shrink")
     parser.add_argument("--output", type=pathlib.Path, default=SOURCES / "build/explorer", metavar="DIRECTORY", help="for failing scripts and the report")
     parser.add_argument("--with-known", action="store_true", help="report the known faults too")
@@ -61,7 +62,8 @@ def parse_arguments(arguments):
         parser.error(f"--pools takes two of these drivers: {', '.join(POOL_SIZES)}")
     if not (options.programs / "trouped").exists() and not options.print:
         parser.error(f"{options.programs} has no trouped")
-    options.programs = Programs(options.programs.resolve(), own_programs.resolve() / "explorer_guest")
+    options.programs = Programs.of_build(options.programs.resolve(), own_programs.resolve())
+    options.pools = options.pools and tuple(options.pools.split(","))
     if not options.what:
         first = random.randrange(10**9)
         options.what, options.minutes = [range(first, first + 10**6)], options.minutes or 10
@@ -73,9 +75,10 @@ def scripts_of(options):
     for each in options.what:
         if isinstance(each, range):
             for seed in each:
-                yield f"seed-{seed}", *generate(seed, options.pools and tuple(options.pools.split(",")))
+                yield f"seed-{seed}", *generate(seed, options.pools)
         else:
-            yield *each, []
+            name, script = each
+            yield name, dataclasses.replace(script, drivers=options.pools or script.drivers), []
 
 
 class Exploration:
@@ -120,8 +123,10 @@ class Exploration:
 
     def save(self, name, script, finding, result):
         """Shrinks the failure, and returns the file of its script."""
+        skips_end = finding["step"] < len(script.steps)
+
         def find(candidate):
-            findings = self.new_findings(candidate, run_script(candidate, self.options.programs))
+            findings = self.new_findings(candidate, run_script(candidate, self.options.programs, skips_end=skips_end))
             return next((each for each in findings if each["check"] == finding["check"]), None)
 
         script, found = Shrinker(find, script, finding, self.options.shrink * 60).shrink(result["commands"])

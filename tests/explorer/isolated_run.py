@@ -26,11 +26,11 @@ running = set()
 interrupted = threading.Event()
 
 
-def run_script(script, programs, is_traced=False):
+def run_script(script, programs, is_traced=False, skips_end=False):
     """Returns the Result as a dictionary, with the `seconds` that it took. All processes, mounts and interfaces end with the namespaces."""
     name, began = f"explorer-{os.getpid()}-{next(numbers)}", time.monotonic()
     command = ["setpriv", "--pdeathsig", "KILL", "unshare", "--mount", "--net", "--pid", "--mount-proc", "--kill-child", sys.executable, "-B", __file__,
-               name, programs.directory, programs.guest, programs.daemon, *["--trace"] * is_traced]
+               name, programs.directory, programs.guest, programs.daemon, *["--trace"] * is_traced, *["--skip-end"] * skips_end]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True) as process:
         running.add(process)
         try:
@@ -70,12 +70,15 @@ def main():
     for name in ("name", "programs", "guest", "daemon"):
         parser.add_argument(name)
     parser.add_argument("--trace", action="store_true")
+    parser.add_argument("--skip-end", action="store_true", help="without the final checks")
     options = parser.parse_args()
     actions.load()
     script, result = Script.parse(sys.stdin.read()), Result()
     world = World(options.name, Programs(pathlib.Path(options.programs), pathlib.Path(options.guest), options.daemon), script.setting.hosts)
     try:
-        Session(world, script, result, lambda text: options.trace and text and print(text, file=sys.stderr)).run()
+        session = Session(world, script, result, lambda text: options.trace and text and print(text, file=sys.stderr))
+        if session.run_steps() and not options.skip_end:
+            session.run_final_checks()
     except SetUpError as problem:
         result.error = str(problem) + log_tails(world)
     except Exception:

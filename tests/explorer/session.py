@@ -8,18 +8,19 @@ import time
 import variables
 from model.change import Change, Execution, Finding
 from model.command import Command
+from model.effects import LosesDatabase
 from model.memory import Memory
 from model.observation import Observer
 from model.script import text_of
 from model.state import State
-from promises import bystanders, clients, copies_restore, data_stays, events, final_restores, leftovers, one_writer, true_answers
+from promises import bystanders, clients, copies_restore, data_stays, events, final_restores, leftovers, one_writer, server_restore, true_answers
 from world import settings
 from world.api import Unavailable
 from world.system import within
 from world.world import Outcome
 
 STEP_CHECKS = (data_stays, copies_restore, one_writer, true_answers, bystanders, events, clients)
-FINAL_CHECKS = (bystanders, final_restores, leftovers)
+FINAL_CHECKS = (bystanders, final_restores, server_restore, leftovers)
 OPERATION_SECONDS = 90
 GUEST_SECONDS = 10
 WRITE_SECONDS = 0.13  # guests add a record or two, so that no two steps see the same data
@@ -43,7 +44,8 @@ class Session:
         self.state = State({})
         self.first_event = {}  # of each site, the last of the set-up
 
-    def run(self):
+    def run_steps(self):
+        """False if the run cannot go on."""
         settings.set_up(self.world, self.setting, self.script.drivers)
         self.memory.bystanders = {ref: variables.reserved_address(self, ref) for ref in (bystanders.RUNNING, bystanders.STOPPED)}
         self.state = self.observer.observe(self.state)
@@ -51,7 +53,10 @@ class Session:
         for number, step in enumerate(self.script.steps):
             self.report(number, self.run_step(number, step))
             if any(finding["promise"] == 7 for finding in self.result.findings):
-                return  # the two servers differ from now on
+                return False  # the two servers differ from now on
+        return True
+
+    def run_final_checks(self):
         self.report(len(self.script.steps), self.run_step(len(self.script.steps), ()))
         for checks in FINAL_CHECKS:
             self.report(len(self.script.steps), checks.at_the_end(self))
@@ -105,9 +110,12 @@ class Session:
     def execute(self, command, is_alone):
         effects, plan = command.effects(), None
         if command.program == "world":
-            refusal = command.action.perform(self.world, command)
-            outcome = Outcome(1, errors=refusal) if refusal else Outcome(0)
-            effects = [] if refusal else effects
+            outcome = command.action.perform(self.world, command) or Outcome(0)
+            if isinstance(outcome, str):
+                outcome, effects = Outcome(1, errors=outcome), []
+            if any(isinstance(effect, LosesDatabase) for effect in effects):
+                self.observer.forget_events(command.site)
+                self.first_event[command.site] = 0
         elif command.user in self.world.hosts and not self.state.sees(command.user):
             outcome = Outcome(1, errors=f"{command.user} is off, or no longer a member")
         else:
@@ -121,6 +129,8 @@ class Session:
     def settle(self):
         """Waits until no operation runs, and each running instance has a guest."""
         for host in self.world.hosts.values():
+            while host.ignored_signals:
+                yield Finding(4, "daemon-stays", f"the daemon of {host.name} does not end after {host.ignored_signals.pop().name}")
             if host.is_on and not host.api.answers():
                 yield Finding(4, "daemon-ended", f"the daemon of {host.name} has ended by itself")
                 host.spawn_daemon()

@@ -8,6 +8,7 @@ from generation.choosers import chooser, values
 from model.command import action
 from model.data_effects import Copies, CoversDisks, DamagesRepository, KeepsInTrash, Rehearses, Restores
 from model.effects import Changes, Creates, Effect, MayDelete, Touches
+from world.settings import FIRST_PASSWORD
 from world.world import BACKUP_DIRECTORY
 
 standard_actions("backups", "job", "backup-job {verb}", "edit set unset delete")
@@ -20,8 +21,8 @@ def same_job(draft):
     return draft["job"]
 
 
-@action("backups", f"backup-job create {{job:new}} repository={BACKUP_DIRECTORY}/{{repository:same_job}} password=secret reserve=0 configuration=false "
-                   "projects={value:own_project}", weight=0.3)
+@action("backups", f"backup-job create {{job:new}} repository={BACKUP_DIRECTORY}/{{repository:same_job}} password={FIRST_PASSWORD} reserve=0 "
+                   "projects={value:own_project}", "configuration=false", weight=0.3)
 def job_create(command):
     return [Creates(command.ref("job"))]
 

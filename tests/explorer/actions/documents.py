@@ -107,6 +107,8 @@ class RunsImage(CreatesApplication):
         instance = change.after.resources.get(self.ref)
         if not instance:
             yield f"{self.ref} does not exist"
+        elif not instance.is_application and any("keeps its image" in each.text for each in change.executions):
+            return  # a system container is adopted as it is
         elif instance.config.get("image.oci.reference") != self.image and any(each.resource.key == instance.key for each in change.differences):
             yield f"{self.ref} is changed, but has the image {instance.config.get('image.oci.reference')} instead of {self.image}"
 

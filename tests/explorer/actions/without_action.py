@@ -15,8 +15,9 @@ REASONS = [  # a pattern of the commands, and the reason
     (r"config uefi .*", "the explorer has no VM"),
     (r"network (load-balancer|peer) .*|storage bucket .*|cloud .*", "the explorer has neither OVN nor Ceph"),
     (r"subscription delete", "only a program that reads events creates a subscription"),
-    (r"cluster (rename|set-address|update-certificate|recover)|recover|backup recover",
-     "the explorer knows each member by its host's name and address, and does not yet lose a database or a quorum"),
+    (r"cluster (rename|set-address|update-certificate)", "the explorer knows each member by its host's name and address"),
+    (r"cluster recover", "it is part of `world lose-quorum`"),
+    (r"backup recover", "it runs on an empty host at the end of each run that has backups"),
 ]
 
 

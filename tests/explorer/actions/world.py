@@ -1,4 +1,6 @@
-"""What happens to the servers without anybody's command. A function that performs it returns why it cannot, or None."""
+"""What happens to the servers without anybody's command.
+
+A function that performs it returns why it cannot, or else None or the outcome of the operator's command that is part of it."""
 
 import signal
 import time
@@ -76,6 +78,8 @@ def cut_power(command):
 
 def switch_on(world, command):
     host = world.hosts[command["host"]]
+    if host.is_lost:
+        return "the host is lost for good"
     return "the host is on" if host.is_on else start(world, [host])
 
 

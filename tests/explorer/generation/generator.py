@@ -13,12 +13,13 @@ from world.settings import SETTINGS
 
 STEPS = 60
 CORE = "instances"  # every seed has this feature
-NEEDED_SETTINGS = {"remote": "two-servers", "replication": "two-servers", "cluster": "cluster", "member-loss": "cluster", "clients": "two-clients"}
+NEEDED_SETTINGS = {"remote": "two-servers", "replication": "two-servers", "cluster": "cluster", "member-loss": "cluster", "clients": "two-clients",
+                   "disasters": "one-server"}
 WORLD_FEATURES = ("crashes", "time", "races", "tenant")
 NOT_FOR_LXC = (*WORLD_FEATURES, "backups", "documents", "stacks", "applications", "trash", "space")
 FOR_TENANTS = {CORE, "snapshots", "copies", "volumes", "archives", "trash", "keys", "files", "profiles", "applications", "nics", "boot"}
-SERVER_COMMANDS = ("project", "storage create", "cluster", "auth", "sink", "backup-job", "replication-job")  # they need no --project
-SHARES = {"crashes": 0.4, "time": 0.5, "races": 0.15}  # of the commands, compared with another feature
+SERVER_COMMANDS = ("project", "storage create", "cluster", "auth", "sink", "backup-job", "replication-job", "recover")  # they need no --project
+SHARES = {"crashes": 0.4, "time": 0.5, "races": 0.15, "disasters": 0.2}  # of the commands, compared with another feature
 MISTAKES = 0.06  # the share of commands with an empty or misspelt name, or in the wrong project
 OPTION_CHANCE = 0.25
 DEEPEST_PREPARATION = 4
@@ -120,8 +121,9 @@ class Generator:
         race_chance = 0 if self.setting.name == "two-clients" else 0.4 if "races" in self.features else 0.03
         count = self.random.choice([2, 2, 3]) if self.random.random() < race_chance else 1
         names = self.random.choices(list(self.weights), list(self.weights.values()), k=count)
+        names = [name for name in names if ACTIONS[name].runs_alone][:1] or names
         if ACTIONS[names[0]].program == "world" and "--after {delay}" in ACTIONS[names[0]].options and self.random.random() < 0.7:
-            names += self.random.choices(list(self.weights), list(self.weights.values()))
+            names += [name for name in self.random.choices(list(self.weights), list(self.weights.values())) if not ACTIONS[name].runs_alone]
         lines = [line for name in names if (line := self._prepared_line(ACTIONS[name]))]
         lines = [line for line in lines if line.program != "world"] + [line for line in lines if line.program == "world"][:1]
         self._append(lines)

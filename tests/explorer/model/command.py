@@ -14,7 +14,7 @@ from model.refs import Ref, owner_of
 ACTIONS = {}
 FIELD = re.compile(r"\{(\w+)(?::(\w+))?\}")
 GAP = "\x1f"  # between two words
-FREE_FIELDS = ("image", "setting", "second_setting", "value", "path", "directory", "address", "subject", "second_subject", "url")  # can have / and :
+FREE_FIELDS = ("setting", "value", "path", "directory", "address", "subject", "second_subject")  # can have / and :
 
 
 @dataclasses.dataclass(frozen=True)
@@ -28,6 +28,7 @@ class Action:
     program: str = "troupe"  # or "world"
     weight: float = 1
     has_plan: bool = False  # it takes --dry-run
+    runs_alone: bool = False  # no other command runs at the same time
     perform: object = None  # what the world does: a function of the world and the command
 
     def fields_in(self, words):
@@ -101,7 +102,8 @@ class Command:
     @property
     def leaves_name_to_server(self):
         """An empty name of a new resource lets the server choose one."""
-        return any(chooser.startswith("new") and not self.fields[field] for field, chooser in FIELD.findall(self.action.template))
+        is_empty = any(chooser.startswith("new") and not self.fields[field] for field, chooser in FIELD.findall(self.action.template))
+        return is_empty and "rename" not in self.words
 
     @property
     def project(self):

@@ -56,13 +56,9 @@ class Copies(Effect):
         mismatches = [instant.mismatch(content, later) for instant in instants]
         if all(mismatches):
             yield f"{self.ref} from {self.source} {mismatches[0]}"
-        for name in self._lasting_snapshots(instants[0], change) if self.with_snapshots else ():
-            if self.ref.child("snapshots", name) not in change.after.resources:
+        for name, snapshot in instants[0].snapshots.items() if self.with_snapshots else ():
+            if snapshot and self.ref.child("snapshots", name) not in change.after.resources:
                 yield f"{self.ref} lacks the snapshot {name} of {self.source}"
-
-    @staticmethod
-    def _lasting_snapshots(instant, change):
-        return [name for name, snapshot in instant.snapshots.items() if snapshot]
 
     def remember(self, change):
         target, instants = change.after.resources.get(self.ref), self.instants(change)
@@ -229,6 +225,7 @@ class FillsPool(Effect):
     survives_failure = True
 
     def remember_possibly(self, change):
+        change.memory.has_filled = True
         change.memory.crowded_pools |= {pool for pool, fullness in change.after.fullness.items() if fullness > CROWDED}
 
 

@@ -231,6 +231,16 @@ class EndsDaemon(Effect):
     survives_failure = True
 
 
+class LosesDatabase(Effect):
+    """The server keeps its instances and volumes, with their snapshots and the trash. All else may be lost, and its events start anew."""
+
+    survives_failure = True
+
+    def allows(self, difference, change):
+        is_kept = difference.resource.type.startswith(("instance", "storage_volume", "trash")) and difference.what != "created"
+        return self.ref.covers(difference.resource.ref) and not is_kept
+
+
 class LosesPower(EndsDaemon):
     """The host's guests end. Its instances may start again, or fail over."""
 

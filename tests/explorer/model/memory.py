@@ -6,6 +6,7 @@ from model.refs import Ref
 from model.state import HOLDERS
 from world.records import Log
 
+REFERRED_TYPES = ("profile", "network", "network_acl", "placement_group", "project", "storage_pool", "storage_volume")
 CROWDED = 0.8  # the trash gives way at 90 %, as the file system counts them
 
 
@@ -14,7 +15,7 @@ class Instant:
     """What is known of the data of a copy: it is its source's at one moment of the step that has created it."""
 
     earliest: Log
-    latest: dict[str, int]  # the segments that could grow during that step, with their highest possible numbers
+    latest: dict[str, int]  # the highest possible number of each segment
     files: tuple | None  # None: they could change during that step
     source: object  # the resource
     snapshots: dict[str, "Instant"] = dataclasses.field(default_factory=dict)
@@ -23,12 +24,15 @@ class Instant:
         """Why this content is not of that moment, or None. Guests have added `later_segments` to it since."""
         if content.log.lacks_of(self.earliest):
             return "lacks records that were synced before it was copied"
-        limits = dict(self.earliest.ends) | self.latest
-        if any(number > limits.get(segment, -1) for segment, number in content.log.ends if segment not in later_segments):
+        if any(number > self.latest.get(segment, -1) for segment, number in content.log.ends if segment not in later_segments):
             return "has records that its source did not have when it was copied"
         if self.files is not None and content.files != self.files:
             return f"has the files {dict(content.files)} instead of {dict(self.files)}"
         return None
+
+
+def has_size_limit(holder):
+    return any(config.get("size", "0") not in ("0", "1TiB") for config in (holder.config, *holder.devices("disk").values()))
 
 
 class Memory:
@@ -36,6 +40,10 @@ class Memory:
         self.instants = {}  # by the keys of the copies
         self.shared_disks = {}  # by the keys of instances: the paths at which the user has given them a disk
         self.crowded_pools = set()  # that a guest has filled, by host and name
+        self.has_filled = False  # whether a guest has taken much space, or a disk has had a small limit
+        self.names = set()  # of all that an instance can have referred to
+        self.new_pools = set()  # that a command has created, by site and name
+        self.forgotten = set()  # the names of the networks and images that a lost database had, and whose files stay
         self.bystanders = {}  # the address of each of their instances
         self.has_booted = False  # whether a host or a daemon has started again
         self.damaged_jobs = {}  # jobs whose repository the world has damaged, and whether a command has failed on it since
@@ -51,7 +59,8 @@ class Memory:
             return None
         content = change.before.contents[resource.key]
         growing = [content.log.last[0], *(change.after.synced_afterwards.keys() - change.before.synced.keys())]
-        latest = {segment: change.after.synced_afterwards.get(segment, 0) + 1 for segment in growing}
+        latest = dict(content.log.ends)  # a killed guest can have written a record that it has not reported
+        latest |= {segment: change.after.synced_afterwards.get(segment, 0) + 1 for segment in growing}
         snapshots = {each.ref.name: self.instants.get(each.key) for each in change.before.below(resource.ref.child("snapshots"))}
         files = content.files if len(change.executions) == 1 else None
         return Instant(content.log.up_to(change.before.synced), latest, files, resource, snapshots)
@@ -59,9 +68,12 @@ class Memory:
     def learn(self, change):
         self._learn_new_copies(change)
         self.has_booted |= change.is_interrupted
+        self.has_filled |= any(has_size_limit(holder) for holder in change.after.of_type("instance", "storage_volume"))
+        self.names |= {resource.ref.name for resource in change.after.of_type(*REFERRED_TYPES)}
+        self.new_pools |= {(pool.ref.site, pool.ref.name) for pool in change.resources_that_are("created", "storage_pool")}
         for execution in change.executions:
             job = Ref(execution.command.site, f"backup-jobs/{execution.command.fields.get('job')}")
-            if job in self.damaged_jobs and not execution.has_succeeded and "epository" in execution.text:
+            if job in self.damaged_jobs and not execution.has_succeeded and "repository" in execution.text.lower():
                 self.damaged_jobs[job] = True
         for _, effect in change.certain_effects():
             effect.remember(change)

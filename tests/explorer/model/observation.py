@@ -51,7 +51,7 @@ class Observer:
                 found += [each for each in earlier.below(Ref(site, "*", "*")) if each.type not in ("host_directory", "backup")]
         state.resources = {resource.ref: resource for resource in found}
         for job in state.of_type("backup_job"):
-            state.resources |= {backup.ref: backup for backup in self._backups(job, earlier, lists_backups)}
+            state.resources |= {backup.ref: backup for backup in self._backups(job, state, earlier, lists_backups)}
         self._read_contents(state, earlier)
         state.fullness = self._fullness(state)
         state.synced_afterwards, state.time = dict(witness.synced), self.world.now()
@@ -76,17 +76,24 @@ class Observer:
             event["number"] = self.last_event[site] = int(event["cursor"].rpartition(":")[2])
             self.events[site, event.get("resource_id")].append(event)
 
+    def forget_events(self, site):
+        self.last_event[site] = 0
+        for key in [key for key in self.events if key[0] == site]:
+            del self.events[key]
+
     def _trash(self, site):
         for entry in self.api(site).get("/1.0/trash?recursion=1&all-projects=true"):
             yield Resource(Ref(site, f"trash/{entry['name']}/{entry['id']}", entry["project"]), "trash_entry", entry["id"], entry)
 
-    def _backups(self, job, earlier, lists_backups):
+    def _backups(self, job, state, earlier, lists_backups):
         """A pin changes a backup's ID, so a backup is identified by its origin and its time."""
         if lists_backups:
-            with contextlib.suppress(Unavailable):
+            try:
                 listed = [each for each in self.api(job.ref.site).get(job.ref.url("/backups", recursion=1)) if each.get("resource_id")]
                 return [Resource(job.ref.child("backups", each["name"], each["created_at"]), "backup", each["resource_id"] + each["created_at"], each)
                         for each in listed if each["type"] != "configuration"]
+            except Unavailable as problem:
+                state.unlisted[job.ref] = str(problem)
         return earlier.below(job.ref.child("backups"))
 
     def _archives(self):

@@ -7,9 +7,9 @@ import urllib.parse
 
 # The first match applies: the project key that gives a project its own resources of this kind. None: they belong to the server.
 SCOPES = [
-    (r"instances|trash|documents", ""),
+    (r"instances|trash|documents|placement-groups", ""),
     (r"storage-pools/[^/]*/volumes", "features.storage.volumes"),
-    (r"profiles|placement-groups", "features.profiles"),
+    (r"profiles", "features.profiles"),
     (r"images", "features.images"),
     (r"network-zones", "features.networks.zones"),
     (r"network", "features.networks"),

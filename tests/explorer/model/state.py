@@ -12,7 +12,7 @@ HOLDERS = ("instance", "storage_volume", "host_directory")  # the types that gue
 COPIES = ("instance_snapshot", "storage_volume_snapshot", "trash_entry", "backup", "archive", "image")
 
 # With one of these keys, an instance can end, restart or stall by itself.
-FRAGILE_KEYS = ("limits.", "health.", "oci.", "security.syscalls.", "boot.autorestart")
+FRAGILE_KEYS = ("limits.memory", "limits.processes", "limits.kernel.", "limits.cpu.allowance", "health.", "oci.", "security.syscalls.", "boot.autorestart")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -86,6 +86,7 @@ class State:
     resources: dict[Ref, Resource] = dataclasses.field(default_factory=dict)
     contents: dict[tuple, Content] = dataclasses.field(default_factory=dict)  # by the keys of the holders
     unreadable: set[tuple] = dataclasses.field(default_factory=set)  # keys of holders whose content is an earlier one
+    unlisted: dict[Ref, str] = dataclasses.field(default_factory=dict)  # the jobs that do not list their backups, with the errors
     fullness: dict[tuple[str, str], float] = dataclasses.field(default_factory=dict)  # by host and pool
     hosts_on: frozenset[str] = frozenset()
     guests: frozenset = frozenset()  # those that ran before anything else was read

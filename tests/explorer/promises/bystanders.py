@@ -4,10 +4,12 @@ true_answers.py checks that the other tenant's resources do not change, and left
 
 import contextlib
 import json
+import re
 import socket
 
 from model.change import Finding
 from model.refs import Ref
+from promises.outside_causes import lacks_space
 from world.host import RESOLVER_ADDRESS, SPARE_INTERFACES, SWITCH_ADDRESS, UPLINK
 from world.settings import BYSTANDER, SECRET
 from world.system import within
@@ -15,6 +17,7 @@ from world.system import within
 RUNNING, STOPPED = (Ref("a", f"instances/{name}", BYSTANDER) for name in ("shop-floor", "archive"))
 SERVICE_PORT = 7  # as in guest/main.cpp
 ANSWER_SECONDS = 30
+REFUSAL = re.compile(r"not authorized|not found|suspended|your projects", re.IGNORECASE)
 TENANT_READS = ["/1.0/operations?recursion=1", "/1.0/operations?all=1&recursion=2", "/1.0/events/history?limit=10000", "/1.0/warnings?recursion=1",
                 "/1.0/trash?recursion=1", "/1.0/instances?recursion=1", "/1.0/ids", "/1.0/networks?recursion=1", "/1.0/networks/lan/leases",
                 "/1.0/storage-pools?recursion=1", "/1.0/profiles?recursion=1", "/1.0/documents?recursion=1"]
@@ -85,12 +88,20 @@ def check_service(ref, world, memory):
 def at_the_end(session):
     world = session.world
     outcome = world.client("a", ["troupe", "start", STOPPED.name, "--project", BYSTANDER])
-    if outcome.status != 0 and not guest_of(STOPPED, world) and "space" not in outcome.text:
+    if outcome.status != 0 and not guest_of(STOPPED, world) and not lacks_space(outcome.errors, session.memory):
         yield Finding(5, "bystander-down", f"{STOPPED} does not start: {outcome.errors.strip():.200}")
     else:
         yield from check_service(STOPPED, world, session.memory)
     for url in TENANT_READS:
         for scope in ("project=acme", "all-projects=true"):
-            text = world.client("tenant", ["troupe", "query", f"provider:{url}{'&' if '?' in url else '?'}{scope}"]).output
-            if SECRET in text or RUNNING.name in text:
-                yield Finding(5, "secret-read", f"the tenant reads of the other tenant in {url}")
+            yield from check_tenants_read(f"{url}{'&' if '?' in url else '?'}{scope}", session)
+
+
+def check_tenants_read(url, session):
+    """A refusal is an answer too."""
+    outcome = session.world.client("tenant", ["troupe", "query", f"provider:{url}"])
+    session.count("reads of the tenant" if outcome.status == 0 else "reads of the tenant refused")
+    if SECRET in outcome.text or RUNNING.name in outcome.text:
+        yield Finding(5, "secret-read", f"the tenant reads of the other tenant in {url}")
+    elif outcome.status != 0 and not REFUSAL.search(outcome.errors):
+        yield Finding(5, "tenant-unanswered", f"the tenant gets no answer for {url}: {outcome.errors.strip():.200}")

@@ -19,6 +19,7 @@ def after_step(change):
     for copy in change.resources_that_are("deleted", "instance_snapshot", "storage_volume_snapshot", "trash_entry", "backup", "archive"):
         if not may_vanish(copy, change):
             yield Finding(2, f"{copy.type.replace('_', '-')}-vanished", f"{copy.ref} is gone before its time")
+    yield from check_listings(change)
     for execution, effect in change.certain_effects():
         if isinstance(effect, CoversDisks):
             yield from check_omitted_disks(execution, effect, change)
@@ -86,6 +87,13 @@ def may_leave_repository(backup, change):
              if each.body["resource_id"] == backup.body["resource_id"] and each.body["created_at"] > backup.body["created_at"]]
     has_rules = [job for job in jobs if any(key.startswith("keep.") for key in job.config)]
     return any(len(later) >= max(int(job.config.get("keep.last") or 0), 1) for job in has_rules)
+
+
+def check_listings(change):
+    for job, problem in change.after.unlisted.items():
+        is_reachable = all(change.after.sees(host) for host in change.world.hosts)
+        if is_reachable and change.before.below(job.child("backups")) and job not in change.memory.damaged_jobs:
+            yield Finding(2, "backups-unlisted", f"{job} does not list its backups: {problem:.300}")
 
 
 def check_omitted_disks(execution, effect, change):

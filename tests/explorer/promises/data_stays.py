@@ -13,14 +13,19 @@ DESTROYS = re.compile(r"delet|overwrit|replac|\blos[et]", re.IGNORECASE)
 def after_step(change):
     for holder in change.before.of_type(*HOLDERS):
         if (loss := loss_of(holder, change)) and not may_lose(holder, change):
-            yield Finding(1, "data-lost", f"{holder.ref} {loss}")
+            yield Finding(1, "data-lost", f"{described(holder)} {loss}")
     for segment, number in change.after.synced.items():
         if number > change.before.synced.get(segment, 0) and not is_kept(segment, number, change):
             written = change.witness.segments[segment]
-            yield Finding(1, "writes-lost", f"what {written.guest.instance} has just synced in {written.mount_point} is nowhere")
+            writer = change.instance_of(written.guest)
+            yield Finding(1, "writes-lost", f"what {described(writer) if writer else written.guest.instance} has just synced in {written.mount_point} is nowhere")
     for key, content in change.after.contents.items():
         if content.log.damage and key not in change.after.unreadable:
             yield Finding(1, "log-damaged", f"the log in {change.new[key].ref} {content.log.damage}")
+
+
+def described(holder):
+    return f"the ephemeral {holder.ref}" if holder.body.get("ephemeral") else str(holder.ref)
 
 
 def loss_of(holder, change):
@@ -65,7 +70,7 @@ def is_kept(segment, number, change):
     written = change.witness.segments[segment]
     if any(content.log.has(segment, number) for content in change.after.contents.values()):
         return True
-    if not change.after.sees(written.guest.host) or change.after.unreadable:
+    if not change.after.sees(written.guest.host) or may_be_unreadable(written, change):
         return True  # it is checked when its holder can be read
     holders = holders_of(segment, written, change)
     if any(is_rolled_back(holder, change) or (may_lose(holder, change) and not is_moved(holder, change)) for holder in holders):
@@ -76,6 +81,12 @@ def is_kept(segment, number, change):
         return False
     has_entry = any(entry.body["type"] != "instance" for entry in change.resources_that_are("created", "trash_entry"))
     return written.mount_point == "/" or has_entry or change.has_effect(Rehearses) or is_temporary(written.guest, change)
+
+
+def may_be_unreadable(written, change):
+    """A holder that has just become unreadable can be the target of a move."""
+    unreadable = change.after.unreadable
+    return bool(unreadable - change.before.unreadable) or any(holder.key in unreadable for holder in mounted_holders(written, change))
 
 
 def is_temporary(guest, change):
@@ -92,13 +103,19 @@ def is_rolled_back(holder, change):
     return change.has_effect(RollsBack) and (is_in_trash(holder, change) or any("not kept" in each.text for each in change.executions))
 
 
-def holders_of(segment, written, change):
-    """Those that existed before the step, and to which the guest has written."""
+def mounted_holders(written, change):
+    """Those that existed before the step, and that the guest had at this mount point before or after it."""
     instance = change.instance_of(written.guest)
     if not instance:
         return []
     disks = [disk for each in (instance, change.new.get(instance.key)) if each for disk in each.writable_disks().values()]
     refs = [change.before.source_of(instance, disk) for disk in disks if disk.get("path") == written.mount_point]
-    found = [change.before.resources.get(ref) for ref in ([instance.ref] if written.mount_point == "/" else refs)]
-    found = [holder for holder in found if holder and change.before.contents[holder.key].log.last[0] in (segment, written.found.last[0])]
+    return [change.before.resources[ref] for ref in ([instance.ref] if written.mount_point == "/" else refs) if ref in change.before.resources]
+
+
+def holders_of(segment, written, change):
+    """Those that existed before the step, and to which the guest has written."""
+    if not change.instance_of(written.guest):
+        return []
+    found = [holder for holder in mounted_holders(written, change) if change.before.contents[holder.key].log.last[0] in (segment, written.found.last[0])]
     return found or [change.old[key] for key, content in change.before.contents.items() if content.log.last[0] == segment]

@@ -1,6 +1,7 @@
 """Promise 6: replaying the events gives the lists, or a gap is announced."""
 
 from model.change import Finding
+from model.effects import LosesDatabase
 from model.observation import path_of
 
 WITHOUT_IDS = ("server", "archive", "host_directory", "backup")
@@ -9,6 +10,8 @@ STATUS_AFTER = {"started": "Running", "restarted": "Running", "resumed": "Runnin
 
 
 def after_step(change):
+    if change.has_effect(LosesDatabase):
+        return
     if any(action_of(event).endswith("events-missed") for events in change.after.events.values() for event in events):
         return
     for difference in change.differences:

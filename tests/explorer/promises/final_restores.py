@@ -3,11 +3,11 @@
 The product is not asked whether a copy is good. A restore may be refused only for a cause that is outside the copy."""
 
 import contextlib
-import re
 
 from model.change import Finding
 from model.refs import Ref
 from promises.copies_restore import check_opened_store
+from promises.outside_causes import excuses_restore, lacks_space
 from world.api import Unavailable
 from world.settings import BYSTANDER
 from world.system import within
@@ -17,8 +17,6 @@ MOUNT_POINT = "/mnt/restored"
 GUEST_SECONDS = 30
 MOST_BACKUPS = 3  # each takes seconds
 MOST_COPIES = 16
-OUTSIDE_CAUSES = re.compile(r"No space left|free space|too full|(profile|network|volume|pool|project|ACL).{0,80}(not found|does not exist|no longer exist)"
-                            r"|same driver|already (in use|used)|restricted|not allowed|forbidden", re.IGNORECASE)
 
 
 def at_the_end(session):
@@ -46,9 +44,13 @@ def make_room(session):
                 api.change("DELETE", resource.ref.url("/files", path="/store/n-bulk"))
 
 
+def job_of(backup):
+    return Ref(backup.ref.site, backup.ref.path.partition("/backups/")[0])
+
+
 def is_promised(backup, session):
     """After the world has damaged a repository, its backups count only if the product has seen that and still calls them OK."""
-    job = Ref(backup.ref.site, backup.ref.path.partition("/backups/")[0])
+    job = job_of(backup)
     if job not in session.memory.damaged_jobs:
         return True
     if not session.memory.damaged_jobs[job]:
@@ -88,7 +90,7 @@ def check_copy(copy, session):
     words = [*restore_command(copy, instant.source, project), f"--project={project}"]
     outcome = session.world.client(site, ["troupe", *words])
     session.count("copies restored" if outcome.status == 0 else "restores refused")
-    if outcome.status != 0 and not OUTSIDE_CAUSES.search(outcome.errors) and not is_on_lost_member(copy, session.state):
+    if outcome.status != 0 and not excuses_restore(outcome.errors, copy, instant.source, (site, project), session):
         yield Finding(2, "restore-refused", f"{copy.type} {copy.ref} is not restored: {outcome.errors.strip():.300}")
     for restored in restored_resources(session, site):
         if outcome.status == 0 and (restored.path.startswith("instances") == (instant.source.type == "instance")) and restored.name == NAME:
@@ -101,13 +103,6 @@ def check_copy(copy, session):
         delete(restored, session)
 
 
-def is_on_lost_member(copy, state):
-    """A snapshot waits for the failover of its parent. An entry of the trash has none, so on the shared pool any member must restore it."""
-    if copy.type == "trash_entry":
-        return not state.sees(copy.host) and copy.pool != "main"
-    return copy.type.endswith("snapshot") and not state.sees(state.resources[copy.ref.parent].host)
-
-
 def restored_resources(session, site):
     """The instance comes first, so that the volumes of its image can be deleted after it."""
     entries = session.observer.api(site).get("/1.0/ids?all-projects=true")
@@ -118,8 +113,14 @@ def restored_resources(session, site):
 def check_holder(holder, session):
     if holder.key in session.state.unreadable:
         yield Finding(1, "unreadable", f"the files of {holder.ref} cannot be read")
-    elif holder.status != "Frozen":
+    elif holder.status != "Frozen" and not is_in_use(holder, session.state):
         yield from read_by_guest(holder.ref, session)
+
+
+def is_in_use(volume, state):
+    """Its guest has read it when it started."""
+    users = [each for each in state.of_type("instance") if each.status != "Stopped"]
+    return any(state.source_of(each, disk) == volume.ref for each in users for disk in each.writable_disks().values())
 
 
 def read_by_guest(ref, session):
@@ -139,12 +140,17 @@ def read_by_guest(ref, session):
     try:
         (strip_settings if is_instance else create_reader)(ref, api)
         api.change("PUT", reader.url("/state"), {"action": "start"})
-    except Unavailable:
+    except Unavailable as refusal:
         session.count("reads refused")
+        if not lacks_space(str(refusal), session.memory):
+            yield Finding(2, "start-refused", f"no guest starts with {ref}: {refusal!s:.300}")
     else:
         within(GUEST_SECONDS, lambda: opened() or is_locked())
+        session.count("read by a guest" if opened() else "not opened")
         if segment := opened():
             yield from check_opened_store(segment, witness)
+        elif not is_locked() and not session.memory.has_filled:
+            yield Finding(2, "not-opened", f"the guest cannot open its files in {ref}")
     stop(reader, api)
     if not is_instance:
         delete(reader, session)

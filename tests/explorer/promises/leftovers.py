@@ -26,8 +26,8 @@ def at_the_end(session):
             yield Finding(5, "undeletable", refusals[0][:300])
             return
     for host in session.world.hosts.values():
-        if not within(SETTLE_SECONDS, lambda: not leftovers_on(host)):
-            yield Finding(5, "leftovers", f"the host {host.name} still has: {', '.join(leftovers_on(host)):.300}")
+        if not within(SETTLE_SECONDS, lambda: not unexplained_leftovers(host, session.memory)):
+            yield Finding(5, "leftovers", f"the host {host.name} still has: {', '.join(unexplained_leftovers(host, session.memory)):.300}")
 
 
 def listed(site, api):
@@ -67,11 +67,17 @@ def release(ref, api):
             api.change("PATCH", ref.url(), {"groups": ["default"]})
 
 
+def unexplained_leftovers(host, memory):
+    """Recovery deletes nothing, also not the networks and images that it does not bring back."""
+    forgotten = re.compile("|".join([rf"\b{re.escape(name)}\b" for name in memory.forgotten] + ["process .*dnsmasq"]))
+    return [each for each in leftovers_on(host) if not (memory.forgotten and forgotten.search(each))]
+
+
 def leftovers_on(host):
     state = host.state
     interfaces = {line.split()[0].partition("@")[0] for line in host.run("ip", "-brief", "link").splitlines()}
     found = [f"interface {name}" for name in sorted(interfaces - {"lo", UPLINK, *SPARE_INTERFACES}) if not name.endswith(("tnl0", "sit0", "tunl0"))]
-    found += [f"file {path.relative_to(state)}" for name in DATA_DIRECTORIES for path in (state / name).rglob("*") if path.is_file()][:5]
+    found += [f"file {path.relative_to(state)}" for name in DATA_DIRECTORIES for path in (state / name).rglob("*") if path.is_file()]
     found += [f"mount {line.split()[1]}" for line in read_process(host.pid, "mounts").splitlines() if re.search("/storage-pools/|/devices/", line)]
     found += [f"firewall table {line.split()[-1]}" for line in host.run("nft", "list", "tables").splitlines()]
     names = (read_process(pid, "cmdline").partition("\0")[0] for pid in processes() if namespace_of(pid, "pid") == namespace_of(host.pid, "pid"))

@@ -2,8 +2,8 @@
 No process is killed without its grace period, unless that was asked for or its host is fenced."""
 
 from model.change import Difference, Finding, has_word
-from model.data_effects import Rehearses
-from model.effects import LosesPower
+from model.data_effects import Copies, Rehearses
+from model.effects import Creates, LosesPower
 from model.refs import is_true
 from model.state import COPIES, HOLDERS
 from promises.data_stays import is_planned, is_spent, is_temporary, loss_of
@@ -41,6 +41,10 @@ def check_answer(execution, change):
         yield Finding(4, "no-answer", "the command does not end")
     elif outcome.status != 0 and not outcome.text.strip() and not change.is_interrupted and len(change.executions) == 1:
         yield Finding(4, "no-cause", f"the command ends with {outcome.status}, and names no cause")
+    elif outcome.status == 0 and execution.command.leaves_name_to_server and len(change.executions) == 1:
+        is_creation = any(type(effect) in (Creates, Copies) for effect in execution.effects)
+        if is_creation and not any(difference.what == "created" for difference in change.differences):
+            yield Finding(4, "effect-missing", "the command accepts an empty name, and creates nothing")
 
 
 def check_plan(execution, change):

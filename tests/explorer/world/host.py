@@ -49,6 +49,8 @@ class Host:
         self.state = self.disk / os.path.basename(STATE_DIRECTORY)
         self.api = Api(self.state / "unix.socket")
         self.holder = self.pid = self.resolver = None
+        self.is_lost = False  # the cluster has gone on without it, so it must stay off
+        self.ignored_signals = []  # after which its daemon did not end
         mount_new_disk(self.disk, DISK_MIB)
         for directory in ("one", "two"):
             (self.disk / "srv" / directory).mkdir(parents=True)
@@ -118,7 +120,11 @@ class Host:
             raise SetUpError(f"the daemon of {self.name} does not start")
 
     def end_daemon(self, number):
-        """Sends that signal, and waits for the daemon's end. False: it goes on running."""
+        """Sends that signal, and waits for the daemon's end. A daemon that ignores it is killed."""
         pid = self.api.daemon_pid()
         os.kill(pid, number)
-        return within(START_SECONDS, lambda: not read_process(pid, "cmdline"))
+        if within(START_SECONDS, lambda: not read_process(pid, "cmdline")):
+            return
+        self.ignored_signals.append(number)
+        os.kill(pid, signal.SIGKILL)
+        within(START_SECONDS, lambda: not read_process(pid, "cmdline"))

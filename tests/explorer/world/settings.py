@@ -10,12 +10,13 @@ from world.world import SHARED_POOL_DIRECTORY
 POOLS = ("main", "spare")
 NETWORK = "lan"
 SUBNET = "10.88.0"
-PROJECTS = ("default", "shop", "acme")  # the operator's. The user `tenant` is restricted to acme
-BYSTANDER = "bystander"  # another tenant's project
+BYSTANDER = "bystander"  # another tenant's project. The operator has default, shop and acme, and the user `tenant` is restricted to acme
 SECRET = "secret-of-the-bystander"
+FIRST_PASSWORD = "secret"  # of each backup repository
 POOL_SIZES = {"dir": "200MiB", "btrfs": "400MiB"}
 TENANT_CONFIG = ["restricted=true", "features.images=false", "features.profiles=true", "restricted.snapshots=allow", "restricted.backups=allow",
                  "restricted.networks.filtering=true"]
+PROJECT_CONFIGS = {"shop": ["features.images=false", "features.profiles=false", "features.storage.volumes=true"], "acme": TENANT_CONFIG, BYSTANDER: TENANT_CONFIG}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -81,21 +82,41 @@ def form_cluster(world):
 def furnish(world, setting, site, drivers):
     members = [f"--target={host}" for host in world.hosts] if setting.is_cluster else []
     if not setting.is_cluster:
-        world.must(site, "config", "set", f"core.https_address={world.hosts[site].address}:8443")
+        listen(world, site)
     for pool, driver in zip(POOLS, drivers):
         create_pool(world, site, members, pool, driver)
     for member in members:
         world.must(site, "network", "create", NETWORK, member)
     world.must(site, "network", "create", NETWORK, f"ipv4.address={SUBNET}.1/24", "ipv6.address=none")
-    world.must(site, "image", "import", "../guest.tar", "--alias", "guest")
-    devices = {"root": {"type": "disk", "path": "/", "pool": POOLS[0]}, "eth0": {"type": "nic", "name": "eth0", "network": NETWORK}}
-    world.must(site, "project", "create", "shop", "features.images=false", "features.profiles=false", "features.storage.volumes=true")
-    for project in ("acme", BYSTANDER):
-        world.must(site, "project", "create", project, *TENANT_CONFIG)
-    for project in ("default", "acme", BYSTANDER):
-        world.must(site, "profile", "edit", "default", "--project", project, stdin=json.dumps({"devices": devices}))
+    add_image_and_projects(world, site)
     if site == setting.sites[0]:
         add_bystander(world, site, members[:1])
+
+
+def furnish_again(world, site):
+    """Adds what `troupe recover` does not bring back."""
+    listen(world, site)
+    add_image_and_projects(world, site)
+    world.must(site, "config", "trust", "add", str(world.home / ".config/tenant/client.crt"), "--name", "tenant", "--restricted", "--projects", "acme")
+
+
+def listen(world, site):
+    world.must(site, "config", "set", f"core.https_address={world.hosts[site].address}:8443")
+
+
+def add_image_and_projects(world, site):
+    """A project or a default profile that has been recovered stays as it is."""
+    api = world.hosts[site].api
+    world.must(site, "image", "import", "../guest.tar", "--alias", "guest")
+    existing = {project["name"] for project in api.get("/1.0/projects?recursion=1")}
+    for project, config in PROJECT_CONFIGS.items():
+        if project not in existing:
+            world.must(site, "project", "create", project, *config)
+    devices = {"root": {"type": "disk", "path": "/", "pool": POOLS[0]}, "eth0": {"type": "nic", "name": "eth0", "network": NETWORK}}
+    for project in ("default", "acme", BYSTANDER):
+        profile = api.get(f"/1.0/profiles/default?project={project}")
+        if not profile["devices"] and not profile["used_by"]:
+            world.must(site, "profile", "edit", "default", "--project", project, stdin=json.dumps({"devices": devices}))
 
 
 def create_pool(world, site, members, pool, driver):

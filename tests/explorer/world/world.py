@@ -2,6 +2,7 @@
 
 It must be created in a process that has mount, network and process namespaces of its own. Nothing in it has a route out."""
 
+import contextlib
 import dataclasses
 import glob
 import os
@@ -25,6 +26,11 @@ class Programs:
     directory: pathlib.Path  # of any build
     guest: pathlib.Path
     daemon: str = "trouped"
+
+    @staticmethod
+    def of_build(directory, own_directory):
+        """Only a test program has the random delays of `./dev test --jitter`."""
+        return Programs(directory, own_directory / "explorer_guest", "trouped_with_faults" if "TROUPE_JITTER" in os.environ else "trouped")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -79,6 +85,18 @@ class World:
             for page in ("files/page", "files/site/page"):
                 (directory / page).write_text("page\n")
             (directory / "guest.tar").write_bytes(image)
+
+    @contextlib.contextmanager
+    def empty_host(self):
+        """A further host with a new daemon. Its guests are not found."""
+        hosts, host = self.hosts, Host(self, "new", len(self.hosts) + 1)
+        self.hosts = {**hosts, host.name: host}
+        host.power_on()
+        host.spawn_daemon()
+        host.await_daemon()
+        yield host
+        host.power_off()
+        self.hosts = hosts
 
     def now(self):
         """By the daemons' clocks."""

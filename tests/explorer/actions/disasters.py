@@ -1,0 +1,98 @@
+"""The loss of a database or a quorum. Each action includes the steps that the manual prescribes afterwards."""
+
+import shutil
+import signal
+import time
+
+from actions.world import await_cluster, start
+from model.change import fields_of
+from model.command import action
+from model.effects import CutsPower, LosesDatabase, Manages
+from model.refs import Ref
+from model.state import HOLDERS
+from world import settings
+from world.system import within
+
+LABEL_SECONDS = 3  # the labels of volumes are written in the background
+LEADER_SECONDS = 60
+
+
+class RecoversInstances(LosesDatabase):
+    """Each instance still gets the same settings from its profiles. Snapshots get new IDs, and an entry of the trash becomes `trash-ID`."""
+
+    promise = 2
+
+    def gives_up(self, resource, change):
+        return bool(successor_of(resource, change))
+
+    def remember_possibly(self, change):
+        change.memory.forgotten |= {each.ref.name for each in change.resources_that_are("deleted", "network", "image")}
+        for old in change.before.of_type("instance_snapshot", "storage_volume_snapshot"):
+            if new := successor_of(old, change):
+                change.memory.instants[new.key] = change.memory.instants.get(old.key)
+
+    def unmet(self, change):
+        for entry in change.before.of_type("trash_entry"):
+            holder, instant = successor_of(entry, change), change.memory.instants.get(entry.key)
+            if holder and instant and (mismatch := instant.mismatch(change.after.contents[holder.key])):
+                yield f"{holder.ref} from the trash {mismatch}"
+        for old in change.before.of_type("instance"):
+            new = change.new.get(old.key)
+            if new and expanded_fields(new) != expanded_fields(old):
+                yield f"{old.ref} has other expanded settings after the recovery"
+
+
+def successor_of(copy, change):
+    if copy.type == "trash_entry":
+        return next((holder for holder in change.after.of_type(*HOLDERS) if holder.ref.name == f"trash-{copy.id}"), None)
+    return change.after.resources.get(copy.ref) if copy.type.endswith("snapshot") else None
+
+
+def expanded_fields(instance):
+    return fields_of({name: instance.body[f"expanded_{name}"] for name in ("config", "devices")})
+
+
+def lose_database(world, command):
+    host = world.hosts[command["host"]]
+    time.sleep(LABEL_SECONDS)
+    host.end_daemon(signal.SIGKILL)
+    shutil.rmtree(host.state / "database")
+    start(world, [host])
+    outcome = world.client(host.name, ["troupe", "recover", "--auto"])
+    settings.furnish_again(world, host.name)
+    return outcome
+
+
+@action("disasters", "lose-database {host}", name="lose_database", program="world", perform=lose_database, weight=2, runs_alone=True)
+def recover_database(command):
+    return [RecoversInstances(Ref(command["host"], "*", "*"))]
+
+
+@action("disasters", "recover --auto", has_plan=True)
+def recover_needlessly(command):
+    """Nothing is missing, so it must not take the trash or the files of an operation for a lost instance."""
+    return []
+
+
+def lose_quorum(world, command):
+    survivor, *others = world.hosts.values()
+    if len(survivor.api.get("/1.0/cluster/members")) < len(world.hosts):
+        return "a member was removed"
+    for host in others:
+        if host.is_on:
+            host.power_off()
+        host.is_lost = True
+    outcomes = []
+
+    def recovers():
+        outcomes.append(world.client(survivor.name, ["troupe", "cluster", "recover", "--yes"]))
+        return outcomes[-1].status == 0
+
+    within(LEADER_SECONDS, recovers)  # it is refused until the survivor misses the others
+    await_cluster(world)
+    return outcomes[-1]
+
+
+@action("member-loss", "lose-quorum", name="lose_quorum", program="world", perform=lose_quorum, weight=0.5, runs_alone=True)
+def recover_quorum(command):
+    return [*(CutsPower(Ref(host, "")) for host in "bc"), Manages(Ref("a", "*", "*"))]

@@ -1,0 +1,39 @@
+"""The causes for which a good copy can be refused. The product's message only names a cause; the explorer's own state must confirm it."""
+
+import re
+
+from model.change import has_word
+from model.refs import owner_of
+
+LACKS_SPACE = re.compile(r"No space left|free space|too full|quota exceeded", re.IGNORECASE)
+IS_MISSING = re.compile(r"not found|does not exist|no longer exist", re.IGNORECASE)
+IS_TAKEN = re.compile(r"already (in use|used)", re.IGNORECASE)
+
+
+def excuses_restore(refusal, copy, source, place, session):
+    """`source` is the holder as it was when it was copied. `place` is the site and the project of the restore."""
+    if lacks_space(refusal, session.memory) or is_on_lost_member(copy, session.state):
+        return True
+    if IS_MISSING.search(refusal):
+        return any(is_missing(name, *place, session.state) for name in session.memory.names if has_word(refusal, name))
+    if copy.type != "archive":
+        return False
+    if "same driver" in refusal:
+        return (source.ref.site, source.pool) in session.memory.new_pools
+    return bool(IS_TAKEN.search(refusal)) and any(device.get("path") != "/" for device in source.body.get("devices", {}).values())
+
+
+def lacks_space(refusal, memory):
+    return memory.has_filled and bool(LACKS_SPACE.search(refusal))
+
+
+def is_missing(name, site, project, state):
+    config = state.project_config(site, project)
+    return not any(ref.name == name and ref.site == site and ref.project == owner_of(ref.path, project, config) for ref in state.resources)
+
+
+def is_on_lost_member(copy, state):
+    """A snapshot waits for the failover of its parent. An entry of the trash has none, so on the shared pool any member must restore it."""
+    if copy.type == "trash_entry":
+        return not state.sees(copy.host) and copy.pool != "main"
+    return copy.type.endswith("snapshot") and not state.sees(state.resources[copy.ref.parent].host)

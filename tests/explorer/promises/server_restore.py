@@ -1,0 +1,53 @@
+"""The end of promise 2 for a whole server: an empty host recovers from a repository, and then has the latest backup of each instance and volume."""
+
+import re
+
+from model.change import Finding, has_word
+from model.observation import path_of
+from model.refs import Ref
+from promises.final_restores import is_promised, job_of
+from world.settings import FIRST_PASSWORD
+
+WRONG_PASSWORD = re.compile(r"wrong password|password is wrong", re.IGNORECASE)
+
+
+def at_the_end(session):
+    backups = latest_backups(session)
+    if not backups or session.setting.is_cluster:
+        return
+    job = session.state.resources[job_of(backups[-1])]
+    with session.world.empty_host() as host:
+        outcome = recover(host, job, session)
+        entries = {entry["id"]: entry for entry in host.api.get("/1.0/ids?all-projects=true")}
+        for backup in [each for each in backups if job_of(each) == job.ref]:
+            if entry := entries.get(backup.body["resource_id"]):
+                session.count("recovered on an empty host")
+                content = session.observer.content_of(Ref(host.name, path_of(entry["url"]), entry["project"]))
+                if mismatch := session.memory.instants[backup.key].mismatch(content):
+                    yield Finding(2, "recovery-differs", f"{backup.ref} on an empty host {mismatch}")
+            elif not is_refused(backup, outcome):
+                yield Finding(2, "recovery-omits", f"{backup.ref} is not recovered on an empty host: {outcome.text.strip():.300}")
+
+
+def latest_backups(session):
+    """Those of the instances and volumes that still exist, and whose data the explorer knows. The oldest is first."""
+    state = session.state
+    by_age = sorted(state.of_type("backup"), key=lambda backup: backup.body["created_at"])
+    latest = {(job_of(backup), backup.body["resource_id"]): backup for backup in by_age}
+    existing = [backup for backup in by_age if backup in latest.values() and (backup.ref.site, backup.body["resource_id"]) in state.by_key()]
+    return [backup for backup in existing if session.memory.instants.get(backup.key) and is_promised(backup, session)]
+
+
+def recover(host, job, session):
+    """A change of the password can have been interrupted, so it tries all that the script has set."""
+    changes = [line.stdin for step in session.script.steps for line in step if "change-password" in line.words]
+    for password in [*reversed(changes), FIRST_PASSWORD]:
+        outcome = session.world.client(host.name, ["troupe", "backup", "recover", f"repository={job.config['repository']}", "password=-"], password)
+        if not WRONG_PASSWORD.search(outcome.errors):
+            break
+    return outcome
+
+
+def is_refused(backup, outcome):
+    """final_restores.py checks that the backup itself can be restored."""
+    return outcome.status != 0 and has_word(outcome.text, backup.body["name"])
