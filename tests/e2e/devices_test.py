@@ -787,7 +787,8 @@ class DevicesTest(DaemonTest):
     def test_a_proxy_by_the_firewall(self):
         address = f"{self.daemon.subnet}.99"
         self.daemon.lxc("config", "device", "override", self.c, "eth0", f"ipv4.address={address}")
-        self.inside("ip", "addr", "add", f"{address}/24", "dev", "eth0", check=False)
+        self.daemon.lxc("restart", "--force", self.c)  # its DHCP client would replace an address that is added by hand
+        eventually(lambda: f"{address}/" in self.inside("ip", "addr"), "its static lease")
         self.serve_inside(7300, "by-nat")
         port = self.port()
         self.add("n", "proxy", f"listen=tcp:{self.daemon.subnet}.1:{port}", f"connect=tcp:{address}:7300", "nat=true")
