@@ -1,6 +1,7 @@
 """A server's host: namespaces with an init process, a disk that outlasts them, and a port at the switch."""
 
 import os
+import select
 import shlex
 import signal
 import socket
@@ -9,7 +10,7 @@ import uuid
 
 from world import cgroups
 from world.api import Api
-from world.system import SetUpError, mount_new_disk, namespace_of, processes, read_process, run, socket_in_network_of, within
+from world.system import SetUpError, mount_new_disk, namespace_of, processes, run, socket_in_network_of, within
 
 SWITCH_ADDRESS = "10.77.0.254"
 RESOLVER_ADDRESS = ("127.0.0.53", 53)
@@ -121,10 +122,9 @@ class Host:
 
     def end_daemon(self, number):
         """Sends that signal, and waits for the daemon's end. A daemon that ignores it is killed."""
-        pid = self.api.daemon_pid()
-        os.kill(pid, number)
-        if within(START_SECONDS, lambda: not read_process(pid, "cmdline")):
-            return
-        self.ignored_signals.append(number)
-        os.kill(pid, signal.SIGKILL)
-        within(START_SECONDS, lambda: not read_process(pid, "cmdline"))
+        with open(os.pidfd_open(self.api.daemon_pid())) as daemon:  # it is readable when all threads have ended and released their locks
+            signal.pidfd_send_signal(daemon.fileno(), number)
+            if not select.select([daemon], [], [], START_SECONDS)[0]:
+                self.ignored_signals.append(number)
+                signal.pidfd_send_signal(daemon.fileno(), signal.SIGKILL)
+                select.select([daemon], [], [], START_SECONDS)
