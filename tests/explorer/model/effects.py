@@ -232,7 +232,7 @@ class EndsDaemon(Effect):
 
 
 class LosesDatabase(Effect):
-    """The server keeps its instances and volumes, with their snapshots and the trash. All else may be lost, and its events start anew."""
+    """The server keeps its instances and volumes, with their snapshots and the trash. All else may be lost, and its events start again."""
 
     survives_failure = True
 

@@ -5,7 +5,7 @@ The product is not asked whether a copy is good. A restore may be refused only f
 import contextlib
 
 from model.change import Finding
-from model.refs import Ref
+from model.refs import Ref, is_true
 from promises.copies_restore import check_opened_store
 from promises.outside_causes import excuses_restore, lacks_space
 from world.api import Unavailable
@@ -149,11 +149,16 @@ def read_by_guest(ref, session):
         session.count("read by a guest" if opened() else "not opened")
         if segment := opened():
             yield from check_opened_store(segment, witness)
-        elif not is_locked() and not session.memory.has_filled:
+        elif not is_locked() and not session.memory.has_filled and not is_unmapped(ref, api):
             yield Finding(2, "not-opened", f"the guest cannot open its files in {ref}")
     stop(reader, api)
     if not is_instance:
         delete(reader, session)
+
+
+def is_unmapped(ref, api):
+    """A guest may not write to such a volume."""
+    return is_true(api.get(ref.url())["config"].get("security.unmapped"))
 
 
 def strip_settings(ref, api):
