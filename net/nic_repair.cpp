@@ -13,11 +13,15 @@ namespace {
 const std::string& lower_link(const nic_link& nic) { return nic.vlan.of.empty() ? nic.parent : nic.vlan.of; }
 
 // Troupe never brings such an interface up: that would change the host's own connectivity.
-outcome<netlink::link_ptr> usable_parent(nl_sock* socket, const std::string& name) {
+// A missing one is noted, because the first look may come when it has gone already.
+outcome<int> index_of_usable_parent(nl_sock* socket, const std::string& name, nic_indexes& known) {
   auto link = TRY(netlink::find_link(socket, name));
-  if (!link) return fail(fault::not_found, "Its parent interface " + name + " does not exist");
+  if (!link) {
+    known.parent = nic_indexes::missing;
+    return fail(fault::not_found, "Its parent interface " + name + " does not exist");
+  }
   if (!netlink::is_up(link.get())) return fail(fault::wrong_state, "Its parent interface " + name + " is down");
-  return link;
+  return rtnl_link_get_ifindex(link.get());
 }
 
 // By its alias, if it has been renamed. Null: it does not exist.
@@ -118,7 +122,7 @@ outcome<nic_repair> repair_nic(const nic_link& nic, pid_t leader, nic_indexes& k
   auto socket = TRY(netlink::open_route_socket());
   if (has_host_link(nic, leader == 0))
     out.is_gone = !TRY(repair_host_end(socket.get(), nic, leader, known.host_end, out.changes));
-  int parent = nic.parent.empty() ? 0 : rtnl_link_get_ifindex(TRY(usable_parent(socket.get(), lower_link(nic))).get());
+  int parent = nic.parent.empty() ? 0 : TRY(index_of_usable_parent(socket.get(), lower_link(nic), known));
   // The kernel deletes a macvlan or ipvlan with its parent.
   if (!nic.has_host_end() && known.parent != 0 && known.parent != parent) out.is_gone = true;
   if (out.is_gone) return out;

@@ -9,6 +9,7 @@ namespace troupe {
 
 /// The indexes that a NIC's interfaces had at the last look; 0: unknown.
 struct nic_indexes {
+  static constexpr int missing = -1;
   int host_end = 0, parent = 0;
 };
 

@@ -15,6 +15,7 @@ namespace troupe {
 struct nic_upkeep {
   std::shared_ptr<repair_loop> repairs;
   host_watch::subscription watch = {};
+  device_map devices = {};                         // as they were when the watch began
   std::map<std::string, nic_indexes> indexes = {}; // by device
   std::set<std::string> gone = {};                 // the NICs that were missing at the last look
   std::string damaged_by = {};                     // the program that has last changed its firewall tables
@@ -58,6 +59,15 @@ struct nic_check {
   }
 };
 
+// For NICs that have new interfaces. The others keep what is known, or a lost parent would be forgotten.
+void forget_nics_that_differ(nic_upkeep& nics, const device_map& one, const device_map& other) {
+  for (auto& [name, device] : one) {
+    if (auto same = other.find(name); same != other.end() && same->second == device) continue;
+    nics.indexes.erase(name);
+    nics.gone.erase(name);
+  }
+}
+
 using when_repaired = std::function<void(const repair_loop::result&)>;
 
 void report_repairs(const instance_ptr& me, const repair_list& changes, const std::string& problem,
@@ -85,7 +95,8 @@ void replug_gone(const instance_ptr& me, nic_check found, const when_repaired& t
     if (!found.gone.empty()) found.problem = "NIC " + *found.gone.begin() + " no longer exists on the host";
     return report_repairs(me, found.changes, found.problem, then);
   }
-  adapt(me, me->live, true, {without}, [me, found, then](const outcome<void>& done) {
+  adapt(me, me->live, true, {without}, [me, without, found, then](const outcome<void>& done) {
+    if (done && me->nics) forget_nics_that_differ(*me->nics, me->live.devices, without.devices);
     report_repairs(me, done ? found.changes : repair_list{}, done ? found.problem : done.error().message, then);
   });
 }
@@ -147,8 +158,8 @@ void keep_up_nics(const instance_ptr& me) {
     me->nics = std::make_shared<nic_upkeep>(nic_upkeep{
         std::make_shared<repair_loop>(me->with, me->self, repair_loop::subject{nic_unavailable, me->project, me->url()},
                                       [weak](const when_repaired& then) { check_nics(weak.lock(), then); })});
-  me->nics->indexes.clear();
-  me->nics->gone.clear();
+  forget_nics_that_differ(*me->nics, me->nics->devices, me->live.devices);
+  me->nics->devices = me->live.devices;
   auto react = [weak](const std::string& program) {
     auto alive = weak.lock();
     if (!alive || !alive->nics) return;

@@ -87,11 +87,25 @@ class RepairTest(NetworkTest):
         def has_nic():
             return "eth1" in (self.daemon.get(f"/1.0/instances/{name}/state")["network"] or {})
 
+        def restart_the_daemon():
+            self.daemon.stop()
+            self.daemon.start()
+
+        def add_a_device():
+            self.daemon.lxc("config", "device", "add", name, "null", "unix-char", "source=/dev/null", "path=/dev/other")
+
         self.host.ip("link delete late")
         eventually(lambda: "NIC of an instance has no network" in self.warnings(), "a warning about the NIC")
         self.assertFalse(has_nic())
         self.host.ip(*add_parent)
         eventually(has_nic, "the NIC on the new parent")
+        for meanwhile in (restart_the_daemon, add_a_device):
+            eventually(lambda: self.warnings() == {}, "the end of the warnings")
+            self.host.ip("link delete late")
+            meanwhile()
+            eventually(lambda: "NIC of an instance has no network" in self.warnings(), "a warning about the NIC")
+            self.host.ip(*add_parent)
+            eventually(has_nic, f"the NIC on the new parent, after {meanwhile.__name__}")
         self.daemon.must("PATCH", f"/1.0/instances/{name}", {"config": {"boot.host_shutdown_timeout": "0"}})
         self.daemon.stop(signal.SIGPWR)
         self.host.ip("link delete late")
