@@ -112,6 +112,7 @@ class OnCephfs(ClusterTest):
         until = self.first.dir / "fence/until"
         deadline = eventually(lambda: until.is_symlink() and os.readlink(until), "a fence")
         eventually(lambda: os.readlink(until) != deadline, "a lease")
+        self.shell(lost, "echo never written >/data/unsynced")
         self.cluster.cut(self.first)
         try:
             eventually(lambda: self.second.locations()[lost] != self.first.member and self.second.status(lost) == "Running", "the failover", 120)
@@ -127,6 +128,9 @@ class OnCephfs(ClusterTest):
         self.shell(back, "echo more >>/data/file")
         eventually(lambda: run("ls", "-l", f"/proc/{self.first.process.pid}/fd", check=False).stdout.count("/user.") == 1, "the release of the lost instance's claim")
         self.assertEqual(self.read(stays, "/data/file"), "kept\nmore\n")
+        self.first.must("POST", f"{VOLUMES}?target={self.first.member}", {"name": "after-the-eviction"})
+        self.first.must("POST", f"{VOLUMES}/after-the-eviction/snapshots", {"name": "one"})
+        self.first.must("DELETE", f"{VOLUMES}/after-the-eviction")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 #include "backends/host/replace_file.hpp"
 #include "backends/storage/ceph/ceph_calls.hpp"
 #include "backends/storage/cephfs/cephfs_driver.hpp"
+#include "backends/storage/cephfs/write_barrier.hpp"
 #include "backends/storage/mounts.hpp"
 #include "backends/storage/pool_volumes.hpp"
 #include "messages/json_text.hpp"
@@ -222,6 +223,7 @@ outcome<void> cephfs_driver::open() {
   if (is_mount_point(root_) && !layout().require_made()) TRY(detach_mount(root_)); // it was evicted for good
   TRY(mount_root());
   TRY(layout().complete());
+  TRY(write_barrier::begin(root_)); // so that no start of an instance is told of the writes that an eviction has lost
   TRY(register_client());
   auto link = place_.directory + "/custom"; // where administrators know the volumes from LXD
   if (symlink(".mount/custom", link.c_str()) != 0 && errno != EEXIST) return fail_errno(errno, "Cannot create " + link);

@@ -1,5 +1,6 @@
 #include "backends/host/replace_file.hpp"
 #include "backends/storage/cephfs/cephfs_driver.hpp"
+#include "backends/storage/cephfs/write_barrier.hpp"
 #include "backends/storage/pool_volumes.hpp"
 #include "backends/storage/tree.hpp"
 #include "backends/storage/volume_labels.hpp"
@@ -24,20 +25,21 @@ constexpr std::string_view up_to_the_mount = "../../../";
 
 class new_cephfs_volume final : public new_volume {
 public:
-  new_cephfs_volume(staged_volume link, std::string directory, volume_id id,
+  new_cephfs_volume(staged_volume link, std::string directory, write_barrier written,
                     std::function<outcome<void>(staged_volume)> publish)
-      : link_{std::move(link)}, directory_{std::move(directory)}, id_{std::move(id)}, publish_{std::move(publish)} {}
+      : link_{std::move(link)}, directory_{std::move(directory)}, written_{std::move(written)}, publish_{std::move(
+                                                                                                    publish)} {}
 
   const std::string& directory() const override { return directory_; }
   outcome<unique_fd> create_disk(uint64_t) override { return fail(fault::unsupported, "A cephfs pool holds no disks"); }
   outcome<void> publish() override {
-    return sync_volume(directory_, id_).and_then([&] { return publish_(std::move(link_)); });
+    return written_.sync().and_then([&] { return publish_(std::move(link_)); });
   }
 
 private:
   staged_volume link_;
   const std::string directory_;
-  const volume_id id_;
+  const write_barrier written_;
   const std::function<outcome<void>(staged_volume)> publish_;
 };
 
@@ -104,7 +106,7 @@ outcome<staged_volume> cephfs_driver::stage(const content& what) const {
 outcome<std::pair<staged_volume, volume_content>> cephfs_driver::stage_snapshot(const content& of) const {
   content taken{of.key, make_uuid_v4()};
   auto staged = TRY(stage(taken));
-  TRY(sync_volume(mounted(of).path, {"custom", ""}));
+  TRY(TRY(write_barrier::begin(mounted(of).path)).sync());
   if (mkdir((root_ + '/' + of.own_directory() + "/.snap/" + taken.snapshot).c_str(), 0700) == 0)
     return std::pair{std::move(staged), std::move(taken)};
   if (errno == EMLINK)
@@ -142,8 +144,9 @@ outcome<new_volume_ptr> cephfs_driver::begin_volume(const volume_id& id, const v
   for (auto& directory : {own, files})
     if (mkdir(directory.c_str(), 0700) != 0) return fail_errno(errno, "Cannot create " + directory);
   TRY(set_ceph_attribute(own, "ceph.dir.subvolume", "1"));
+  auto written = TRY(write_barrier::begin(files));
   if (request.base) TRY(copy_files(TRY(use(*request.base)), files, nested_subvolumes::flatten));
-  return std::make_unique<new_cephfs_volume>(std::move(staged), files, id,
+  return std::make_unique<new_cephfs_volume>(std::move(staged), files, std::move(written),
                                              [this, id](staged_volume link) { return publish(std::move(link), id); });
 }
 
