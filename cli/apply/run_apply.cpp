@@ -24,7 +24,7 @@ outcome<void> resolve_remote_images(const invocation& call, const remote& to, js
   for (auto& instance : document["instances"]) {
     auto image = text_of(instance, "image");
     if (!split_name(image).has_remote || instance.contains("source")) continue;
-    instance["source"] = TRY(image_source(call, image, to));
+    instance["source"] = TRY(find_image_source(call, image, to)).source;
     instance.erase("image");
   }
   return {};

@@ -35,10 +35,9 @@ outcome<json> ask_placement(const invocation& call) {
   auto on = only_remote ? find_remote(call, std::exchange(image, "")).map([](auto found) { return found.on; })
                         : chosen_server(call);
   if (!on) return tl::unexpected{on.error()};
-  auto source = image.empty() ? outcome<json>{json{{"type", "none"}}} : image_source(call, image, *on);
-  if (!source) return source;
-  json instance{{"source", *source}};
-  if (call.flag("--vm")) instance["type"] = "virtual-machine";
+  auto found = image.empty() ? found_image{{{"type", "none"}}} : TRY(find_image_source(call, image, *on));
+  json instance{{"source", found.source}};
+  if (call.flag("--vm") || found.is_vm) instance["type"] = "virtual-machine";
   for (auto& setting : call.all("--config")) {
     auto equals = setting.find('=');
     if (equals == 0 || equals == setting.npos) return call.misuse('"' + setting + "\" is not KEY=VALUE");

@@ -35,9 +35,9 @@ outcome<new_instance> create(const invocation& call, const interrupt& stop) {
   auto to = TRY(find_remote(call, typed));
   auto on = to.on.until(stop);
   auto body = TRY(read_wishes(call, on));
-  auto source = call.flag("--empty") ? outcome<json>{json{{"type", "none"}}} : image_source(call, image, on);
-  if (!source) return tl::unexpected{source.error()};
-  body["source"] = *source;
+  auto found = call.flag("--empty") ? found_image{{{"type", "none"}}} : TRY(find_image_source(call, image, on));
+  body["source"] = found.source;
+  if (found.is_vm) body.emplace("type", "virtual-machine");
   body["name"] = to.name;
   say(call, to.name.empty() ? "Creating the instance" : "Creating " + to.name);
   auto done = do_task(on, stop, "Creating " + (to.name.empty() ? "the instance" : to.name), "POST",

@@ -15,7 +15,7 @@ outcome<void> run_rebuild(const invocation& call) {
     return call.misuse("--force cannot be planned; stop the instance first");
   auto there = TRY(find_remote(call, call.text(empty ? "IMAGE" : "INSTANCE")));
   nlohmann::json body{{"source", {{"type", "none"}}}};
-  if (!empty) body["source"] = TRY(image_source(call, call.text("IMAGE"), there.on));
+  if (!empty) body["source"] = TRY(find_image_source(call, call.text("IMAGE"), there.on)).source;
   auto url =
       there.on.url("/1.0/instances/" + percent_encoded(there.name) + "/rebuild", TRY(trash_query(call, there.on)));
   if (call.flag("--dry-run")) return print_dry_run(there.on, "POST", url, body);

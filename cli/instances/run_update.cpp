@@ -22,7 +22,7 @@ outcome<json> update_request(const invocation& call, const remote& on, const jso
   if (!seconds) return call.misuse("--timeout takes a number of seconds");
   json body{{"timeout", *seconds}};
   if (!call.text("IMAGE").empty()) {
-    body["source"] = TRY(image_source(call, call.text("IMAGE"), on));
+    body["source"] = TRY(find_image_source(call, call.text("IMAGE"), on)).source;
   } else if (config.contains("image.oci.server")) {
     body["source"] =
         TRY(registry_source(config.value("image.oci.server", ""), config.value("image.oci.reference", "")));

@@ -13,13 +13,16 @@ namespace {
 
 constexpr std::string_view usual_image = "default"; // of "ubuntu:"
 
+bool is_for_vms(const json& alias_or_image) { return alias_or_image.value("type", "") == "virtual-machine"; }
+
 /// An alias, or the beginning of a fingerprint.
-outcome<json> find_here(const remote& on, const std::string& name, const client_configuration& known) {
+outcome<found_image> find_here(const remote& on, const std::string& name, const client_configuration& known) {
   auto path = on.url("/1.0/images/aliases/" + percent_encoded(name));
-  if (on.at.get(path)) return json{{"type", "image"}, {"alias", name}};
+  if (auto alias = on.at.get(path)) return found_image{{{"type", "image"}, {"alias", name}}, is_for_vms(*alias)};
   auto image = on.at.get(on.url("/1.0/images/" + percent_encoded(name)));
-  if (image) return json{{"type", "image"}, {"fingerprint", image->value("fingerprint", name)}};
-  if (image.error().code != fault::not_found) return image;
+  if (image)
+    return found_image{{{"type", "image"}, {"fingerprint", image->value("fingerprint", name)}}, is_for_vms(*image)};
+  if (image.error().code != fault::not_found) return tl::unexpected{image.error()};
   std::string hint = "troupe image list shows the available images";
   if (auto other = known.find(name); other && other->protocol == "simplestreams")
     hint = "\"" + name + "\" is an image server: " + name + ":24.04";
@@ -47,8 +50,8 @@ outcome<void> add_address(json& source, const remote& from, const client_configu
   return {};
 }
 
-outcome<json> find_elsewhere(const remote& from, const std::string& name, const client_configuration& known,
-                             const remote_entry& entry) {
+outcome<found_image> find_elsewhere(const remote& from, const std::string& name, const client_configuration& known,
+                                    const remote_entry& entry) {
   auto alias = from.at.get(from.url("/1.0/images/aliases/" + percent_encoded(name)));
   auto wanted = alias ? alias->value("target", name) : name;
   auto image = TRY(from.at.get(from.url("/1.0/images/" + percent_encoded(wanted))));
@@ -63,7 +66,7 @@ outcome<json> find_elsewhere(const remote& from, const std::string& name, const 
     source["secret"] = secret.value("/metadata/metadata/secret"_json_pointer, "");
   }
   TRY(add_address(source, from, known, entry));
-  return source;
+  return found_image{source, is_for_vms(image)};
 }
 
 outcome<json> find_in_registry(const client_configuration& known, const std::string& typed) {
@@ -84,18 +87,18 @@ bool is_registry_image(const std::string& typed) {
   return words.has_remote && (entry ? entry->protocol == "oci" : words.remote == "docker");
 }
 
-outcome<json> image_source(const invocation& call, const std::string& typed, const remote& to) {
+outcome<found_image> find_image_source(const invocation& call, const std::string& typed, const remote& to) {
   auto known = TRY(client_configuration::load());
   auto words = split_name(typed);
-  if (is_registry_image(typed)) return find_in_registry(known, typed);
+  if (is_registry_image(typed)) return found_image{TRY(find_in_registry(known, typed))};
   if (words.has_remote)
     if (auto entry = known.find(words.remote); entry && entry->protocol == "simplestreams")
-      return json{{"type", "image"},
-                  {"mode", "pull"},
-                  {"protocol", "simplestreams"},
-                  {"server", entry->address},
-                  {"certificate", read_whole_file(known.server_certificate(entry->name)).value_or("")},
-                  {"alias", words.name.empty() ? std::string{usual_image} : words.name}};
+      return found_image{{{"type", "image"},
+                          {"mode", "pull"},
+                          {"protocol", "simplestreams"},
+                          {"server", entry->address},
+                          {"certificate", read_whole_file(known.server_certificate(entry->name)).value_or("")},
+                          {"alias", words.name.empty() ? std::string{usual_image} : words.name}}};
   auto from = TRY(find_remote(call, typed));
   if (from.on.at.http().where().text() == to.at.http().where().text()) return find_here(to, words.name, known);
   auto entry = TRY(known.find(from.on.name));

@@ -82,7 +82,7 @@ outcome<void> copy_aliases(const invocation& call, const remote& to, const inter
 /// From a simplestreams server: the target fetches the image itself.
 outcome<void> copy_from_streams(const invocation& call, const remote& to, const interrupt& stop) {
   auto& typed = call.text("IMAGE");
-  auto source = TRY(image_source(call, typed, to));
+  auto source = TRY(find_image_source(call, typed, to)).source;
   if (call.flag("--vm")) source["image_type"] = "virtual-machine";
   auto aliases = json::array();
   if (auto& alias = call.text("--alias"); !alias.empty()) aliases.push_back({{"name", alias}, {"description", ""}});

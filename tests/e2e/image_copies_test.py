@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import os
 import unittest
 
 from identities import context_of
@@ -39,6 +40,23 @@ class ImageCopiesTest(Pair):
         self.far.note_cards()
         self.assertEqual(self.far.exec(name, "echo", "here").stdout, "here\n")
         self.assertTrue(self.far.get(f"/1.0/images/{self.fingerprint}")["cached"])
+
+    def test_both_clients_create_a_vm_from_a_vms_image_without_being_told(self):
+        files = self.near.home
+        (files / "metadata.yaml").write_text(f"architecture: {os.uname().machine}\ncreation_date: 1\n")
+        run("qemu-img", "create", "-f", "qcow2", files / "rootfs.img", "8M")
+        run("tar", "-C", files, "-cf", files / "vm.tar", "metadata.yaml", "rootfs.img")
+        self.near.lxc("image", "import", files / "vm.tar", "--alias", "empty-vm")
+        fingerprint = self.near.get("/1.0/images/aliases/empty-vm")["target"]
+        for program in ("lxc", BIN / "troupe"):
+            for image, remote in (("empty-vm", "near"), (fingerprint[:12], "near"), ("empty-vm", "far")):
+                with self.subTest(program=program, image=image, remote=remote):
+                    server = getattr(self, remote)
+                    name = server.name("typed")
+                    run(program, "init" if program == "lxc" else "create", f"near:{image}", f"{remote}:{name}", env=self.client.env)
+                    created = server.get(f"/1.0/instances/{name}")
+                    server.lxc("delete", name)
+                    self.assertEqual(created["type"], "virtual-machine")
 
     def test_a_project_that_inherits_its_images_is_a_source(self):
         for one in (self.near, self.far):
