@@ -12,6 +12,7 @@
 #include "gateway/bus/page.hpp"
 #include "gateway/rest/image_seal.hpp"
 #include "gateway/views/file_events.hpp"
+#include "gateway/views/shown_alias.hpp"
 #include "messages/json_text.hpp"
 
 #include <fcntl.h>
@@ -238,8 +239,8 @@ kj::Promise<void> export_image(const call_ptr& c) {
 kj::Promise<void> list_aliases(const call_ptr& c) {
   return reply_page<bus::Images::AliasesResults, schema::ImageAliasEntry>(
       c, c->params<bus::Page>(), table::aliases, c->at.head->project + "/",
-      [](schema::ImageAliasEntry::Builder item, const snapshot&, schema::ImageAliasEntry::Reader alias) {
-        copy_shown(alias, item);
+      [c](schema::ImageAliasEntry::Builder item, const snapshot& records, schema::ImageAliasEntry::Reader alias) {
+        shown_alias(records, c->at.head->project, alias).read([&](auto shown) { copy_shown(shown, item); });
       },
       visible_as(c, "image_alias"));
 }
@@ -252,10 +253,12 @@ kj::Promise<void> create_alias(const call_ptr& c) {
 }
 
 kj::Promise<void> view_alias(const call_ptr& c) {
-  auto alias = load<schema::ImageAliasEntry>(c->with().db.read(), table::aliases, c->at.key());
+  auto records = c->with().db.read();
+  auto alias = load<schema::ImageAliasEntry>(records, table::aliases, c->at.key());
   if (!alias || !visible_as(c, "image_alias")(c->at.name())) refuse(fault::not_found, "Alias not found");
   auto results = c->results<bus::Alias::ViewResults>();
-  alias->read([&](auto a) { results.setAlias(a); });
+  auto shown = alias->read([&](auto stored) { return shown_alias(records, c->at.head->project, stored); });
+  shown.read([&](auto a) { results.setAlias(a); });
   results.setEtag(etag_of(alias->bytes()));
   return kj::READY_NOW;
 }

@@ -15,6 +15,7 @@
 #include "gateway/views/filter.hpp"
 #include "gateway/views/image_export.hpp"
 #include "gateway/views/json_lists.hpp"
+#include "gateway/views/shown_alias.hpp"
 #include "messages/json_text.hpp"
 #include "messages/percent.hpp"
 #include "messages/time.hpp"
@@ -29,10 +30,8 @@ namespace {
 using alias_record = message<schema::ImageAliasEntry>;
 using image_record = message<schema::ImageSpec>;
 
-std::string alias_json(const alias_record& alias) {
-  std::string out;
-  alias.read([&](auto a) { write_json(out, a); });
-  return out;
+std::string alias_json(const snapshot& records, const std::string& project, const alias_record& alias) {
+  return to_json(alias.read([&](auto stored) { return shown_alias(records, project, stored); }));
 }
 
 using alias_index = std::multimap<std::string, std::pair<std::string, std::string>>; // fingerprint -> name, description
@@ -334,7 +333,7 @@ void get_aliases(const rest_request& from) {
     if (from.recursion() == 0)
       list.url("/1.0/images/aliases/", key.substr(project.size() + 1));
     else
-      list.next() += alias_json(alias_record::from_bytes(bytes));
+      list.next() += alias_json(records, project, alias_record::from_bytes(bytes));
     return true;
   });
   reply_sync(from, std::move(list).take());
@@ -345,7 +344,7 @@ void get_alias(const rest_request& from) {
   auto alias =
       load<schema::ImageAliasEntry>(records, table::aliases, in_project(from.head->project, from.parameter(0)));
   if (!alias || !may_see(from, records, *alias)) return reply_error(from, {fault::not_found, "Alias not found"});
-  reply_sync(from, alias_json(*alias), etag_of(alias->bytes()));
+  reply_sync(from, alias_json(records, from.head->project, *alias), etag_of(alias->bytes()));
 }
 
 void post_aliases(const rest_request& from) {

@@ -19,6 +19,7 @@
 #include "gateway/views/instance_view.hpp"
 #include "gateway/views/member_view.hpp"
 #include "gateway/views/network_view.hpp"
+#include "gateway/views/shown_alias.hpp"
 #include "messages/apply.capnp.h"
 #include "messages/backup.capnp.h"
 #include "messages/certificate.capnp.h"
@@ -191,7 +192,8 @@ private:
           image.setLastUsedAt(image_last_used(records_, at.project, at.name()));
         }));
       case table::aliases:
-        return to_json(record<schema::ImageAliasEntry>());
+        return to_json(record<schema::ImageAliasEntry>().read(
+            [&](auto alias) { return shown_alias(records_, at.project, alias); }));
       case table::pools:
         return to_json(record<schema::PoolSpec>());
       case table::custom_volumes:

@@ -47,7 +47,9 @@ class ImageCopiesTest(Pair):
         run("qemu-img", "create", "-f", "qcow2", files / "rootfs.img", "8M")
         run("tar", "-C", files, "-cf", files / "vm.tar", "metadata.yaml", "rootfs.img")
         self.near.lxc("image", "import", files / "vm.tar", "--alias", "empty-vm")
-        fingerprint = self.near.get("/1.0/images/aliases/empty-vm")["target"]
+        aliases = {alias["name"]: alias for alias in self.near.get("/1.0/images/aliases?recursion=1")}
+        self.assertEqual((aliases["busybox"]["type"], aliases["empty-vm"]["type"]), ("container", "virtual-machine"))
+        fingerprint = aliases["empty-vm"]["target"]
         for program in ("lxc", BIN / "troupe"):
             for image, remote in (("empty-vm", "near"), (fingerprint[:12], "near"), ("empty-vm", "far")):
                 with self.subTest(program=program, image=image, remote=remote):
