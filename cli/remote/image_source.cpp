@@ -13,7 +13,9 @@ namespace {
 
 constexpr std::string_view usual_image = "default"; // of "ubuntu:"
 
-bool is_for_vms(const json& alias_or_image) { return alias_or_image.value("type", "") == "virtual-machine"; }
+bool is_for_vms(const json& alias_or_image) {
+  return alias_or_image.contains("type") && alias_or_image["type"] == "virtual-machine";
+}
 
 /// An alias, or the beginning of a fingerprint.
 outcome<found_image> find_here(const remote& on, const std::string& name, const client_configuration& known) {
