@@ -45,7 +45,8 @@ host_suite(takeover zfs zfs LocalDrivers "zfs" COVERS ${takeover} backends/stora
 foreach(name thin_lvm thick_lvm incus_on_lvm)
   host_suite(takeover ${name} zfs LocalDrivers ${name} COVERS ${takeover} backends/storage/lvm/)
 endforeach()
-host_suite(takeover ceph shared-storage SharedDrivers "ceph" COVERS ${takeover} backends/storage/ceph)
+# This host's clock is the real one, so Ceph's periodic work takes most of a CPU that another suite slows down.
+host_suite(takeover ceph shared-storage SharedDrivers "ceph" ALONE COVERS ${takeover} backends/storage/ceph)
 
 suite(host_cloud_systemd long SCRIPT host_cloud HOST cloud CASES WithSystemd COVERS ${cloud})
 host_suite(cloud members cloud ThreeMembers "a_destroyed_member_is_replaced" COVERS ${cloud})
