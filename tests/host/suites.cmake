@@ -33,11 +33,12 @@ host_suite(storage lvm_thick_faults lvm LvmHost "thick_kills_and_power_cuts" COV
 host_suite(storage lvm_lxd zfs StableHost "exchange_with_lxd_on_lvm" COVERS ${lvm} ${migration})
 host_suite(storage btrfs plain PlainHost "btrfs dir_in_a_loop_file" COVERS actors/storage/ backends/storage/btrfs/ backends/storage/dir/ ${disks})
 
-host_suite(ceph rbd_volumes shared-storage KernelRbd "volumes" COVERS ${ceph})
-host_suite(ceph rbd_images shared-storage KernelRbd "images_and_pools" COVERS ${ceph})
-host_suite(ceph cluster shared-storage KernelRbd "a_cluster" COVERS ${ceph})
-host_suite(ceph lxd shared-storage KernelRbd "transfers" COVERS ${ceph} ${migration})
-host_suite(ceph cephfs shared-storage KernelRbd "cephfs_and_disk_sources cephfs_in_a_cluster" COVERS ${ceph})
+# Ceph's periodic work grows with the time that a case takes. Beside another emulated host, these take three times as long.
+host_suite(ceph rbd_volumes shared-storage KernelRbd "volumes" ALONE COVERS ${ceph})
+host_suite(ceph rbd_images shared-storage KernelRbd "images_and_pools" ALONE COVERS ${ceph})
+host_suite(ceph cluster shared-storage KernelRbd "a_cluster" ALONE COVERS ${ceph})
+host_suite(ceph lxd shared-storage KernelRbd "transfers" ALONE COVERS ${ceph} ${migration})
+host_suite(ceph cephfs shared-storage KernelRbd "cephfs_and_disk_sources cephfs_in_a_cluster" ALONE COVERS ${ceph})
 suite(host_nfs long HOST shared-storage COVERS backends/instance/fence/ backends/storage/dir/)
 
 host_suite(takeover systemd zfs LocalDrivers "the_package_under_systemd" COVERS ${takeover} packaging/)
@@ -45,7 +46,6 @@ host_suite(takeover zfs zfs LocalDrivers "zfs" COVERS ${takeover} backends/stora
 foreach(name thin_lvm thick_lvm incus_on_lvm)
   host_suite(takeover ${name} zfs LocalDrivers ${name} COVERS ${takeover} backends/storage/lvm/)
 endforeach()
-# This host's clock is the real one, so Ceph's periodic work takes most of a CPU that another suite slows down.
 host_suite(takeover ceph shared-storage SharedDrivers "ceph" ALONE COVERS ${takeover} backends/storage/ceph)
 
 suite(host_cloud_systemd long SCRIPT host_cloud HOST cloud CASES WithSystemd COVERS ${cloud})
