@@ -17,18 +17,20 @@ import actions
 import explore
 import known_faults
 from actions.without_action import REASONS, reason_for
-from generation.generator import feature_pairs, generate
+from generation.generator import all_features, feature_pairs, generate
 from isolated_run import run_script
 from model.command import ACTIONS, Command
 from model.script import Script
 from shrinking import Shrinker
 from summary import LONG_RUN_SEEDS, Summary
+from world import vms
 from world.records import Log, tear_between
 from world.world import Programs
 
 actions.load()
 PROGRAMS = Programs.of_build(BIN.resolve(), BIN.resolve())
-FIXED_SEEDS = "1-12"
+FIXED_SEEDS = "1-9"
+STORAGE_FEATURES = "snapshots,copies,volumes,archives,trash,crashes,images"
 
 
 def client_commands():
@@ -64,7 +66,8 @@ class Scripts(unittest.TestCase):
 
     def test_a_wrong_script_is_refused_with_the_cause(self):
         head = "setting one-server dir dir\n"
-        for text, cause in (("troupe list", "begins with"), ("setting one-server zfs dir", "begins with"), (head + "on b troupe start web", "no host b"),
+        for text, cause in (("troupe list", "begins with"), ("setting one-server nfs dir", "begins with"), ("setting cluster btrfs dir", "can be shared"),
+                            (head + "on b troupe start web", "no host b"),
                             (head + "troupe start web &", "ends in &"), (head + "troupe fly web", "no action"), (head + "troupe", "no command")):
             with self.subTest(text), tempfile.NamedTemporaryFile("w") as file:
                 file.write(text)
@@ -72,6 +75,15 @@ class Scripts(unittest.TestCase):
                 done = run(sys.executable, "-B", EXPLORER / "explore.py", "--print", file.name, check=False)
                 self.assertEqual(done.returncode, 2)
                 self.assertIn(cause, done.stderr)
+
+    def test_a_seed_keeps_to_the_features_and_pools_that_are_asked_for(self):
+        def printed(*options):
+            return run(sys.executable, "-B", EXPLORER / "explore.py", "--print", *options, check=False)
+
+        scripts = printed("1-6", "--features=cluster,trash,keys", "--vms", "--pools=btrfs,dir").stdout
+        self.assertEqual(re.findall(r"^# seed-\d (.*)\n(.*)", scripts, re.MULTILINE), [("cluster trash", "setting cluster dir btrfs vms")] * 6)
+        self.assertIn("no feature 'tarsh'", printed("--features=tarsh,copies").stderr)
+        self.assertIn("fit together", printed("--features=cluster,remote").stderr)
 
     def test_a_failure_shrinks_to_the_lines_that_cause_it(self):
         script, _ = generate(1)
@@ -106,7 +118,7 @@ class Scripts(unittest.TestCase):
 class Coverage(unittest.TestCase):
     def test_a_range_of_seeds_has_all_pairs_of_features_and_all_actions(self):
         generated = [generate(seed) for seed in range(LONG_RUN_SEEDS)]
-        self.assertEqual([pair for pair in feature_pairs() if not any({*pair} <= {*features} for _, features in generated)], [])
+        self.assertEqual([pair for pair in feature_pairs(all_features()) if not any({*pair} <= {*features} for _, features in generated)], [])
         used = {Command.read(line, "a", None).action.name for script, _ in generated for step in script.steps for line in step}
         self.assertEqual(sorted(ACTIONS.keys() - used), [])
 
@@ -123,7 +135,7 @@ class Checks(unittest.TestCase):
         (programs / "troupe").write_text(f'#!/bin/sh\nreal={PROGRAMS.directory}/troupe\ncase "$*" in\n{cases}esac\nexec $real "$@"\n')
         (programs / "troupe").chmod(0o755)
         script = Script.parse(script)
-        result = run_script(script, Programs(programs, PROGRAMS.guest))
+        result = run_script(script, Programs(programs, PROGRAMS.guest, vm_kernel=vms.kept_kernel() if script.has_vms else None))
         self.assertEqual(result["error"], "")
         commands = [" ".join(step[0].words) for step in script.steps] + ["the end"]
         return {(commands[each["step"]], each["promise"], each["check"]) for each in result["findings"]}
@@ -209,6 +221,15 @@ class Checks(unittest.TestCase):
             "copy web/tuesday": "echo 'Error: Profile \"default\" not found' >&2; exit 1"})
         self.assertLessEqual({(4, "plan-silent"), (2, "start-refused"), (2, "restore-refused")}, {finding[1:] for finding in found})
 
+    def test_a_vm_that_loses_its_data_or_is_killed(self):
+        found = self.findings_of("""setting one-server dir dir vms
+            troupe launch guest web
+            troupe stop web
+            troupe config set web boot.autostart=true""", {
+            "stop web": "$real stop web --force; exit",
+            "config set web": "$real rebuild guest web"})
+        self.assertEqual(found, {("stop web", 4, "no-grace"), ("config set web boot.autostart=true", 1, "data-lost")})
+
     def test_clients_that_disagree(self):
         script = "setting two-clients dir dir\ntroupe profile create small\ntroupe profile set small user.note=x"
         self.assertIn(("profile set small user.note=x", 7, "state"), self.findings_of(script, {"profile set": "$real profile set small user.note=y; exit"}))
@@ -237,6 +258,13 @@ class Seeds(unittest.TestCase):
 
     def test_new_seeds(self):
         self.explore("--minutes=10")
+
+    def test_on_ceph(self):
+        self.explore("1-4", "--pools=ceph,dir", f"--features={STORAGE_FEATURES}")
+        self.explore("1-2", "--pools=ceph,dir", "--features=cluster,member-loss")
+
+    def test_with_vms(self):
+        self.explore("1-4", "--vms")
 
 
 if __name__ == "__main__":

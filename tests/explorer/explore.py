@@ -15,13 +15,13 @@ import time
 
 import actions
 import known_faults
-from generation.generator import generate
+from generation.generator import all_features, feature_pairs, generate, offered_features
 from isolated_run import run_script, threads_for_runs
 from model.command import Command
 from model.script import Script
 from shrinking import Shrinker
 from summary import Summary
-from world.settings import POOL_SIZES
+from world import drivers, vms
 from world.world import Programs
 
 SOURCES = pathlib.Path(__file__).resolve().parents[2]
@@ -41,6 +41,12 @@ def seeds_or_script(word):
     return pathlib.Path(word).stem, script
 
 
+def feature_names(word):
+    if unknown := set(word.split(",")) - set(all_features()):
+        fail_argument(f"there is no feature {min(unknown)!r}")
+    return word.split(",")
+
+
 def fail_argument(cause):
     raise argparse.ArgumentTypeError(cause)
 
@@ -53,13 +59,17 @@ def parse_arguments(arguments):
     parser.add_argument("--jobs", type=int, default=2 * os.cpu_count(), help="runs at a time")
     parser.add_argument("--programs", type=pathlib.Path, default=own_programs, metavar="DIRECTORY", help="those of another build")
     parser.add_argument("--pools", metavar="DRIVER,DRIVER", help="the drivers of the two pools, instead of those of the seed or script")
+    parser.add_argument("--features", type=feature_names, metavar="FEATURE,FEATURE...", help=f"the seeds combine only these of: {', '.join(all_features())}")
+    parser.add_argument("--vms", action="store_true", help="the guests of the seeds are VMs")
     parser.add_argument("--shrink", type=float, default=5, metavar="MINUTES", help="for each kind of failure; 0 does not shrink")
     parser.add_argument("--output", type=pathlib.Path, default=SOURCES / "build/explorer", metavar="DIRECTORY", help="for failing scripts and the report")
     parser.add_argument("--with-known", action="store_true", help="report the known faults too")
     parser.add_argument("--print", action="store_true", help="only print the scripts")
     options = parser.parse_intermixed_args(arguments)
-    if options.pools and not re.fullmatch("({0}),({0})".format("|".join(POOL_SIZES)), options.pools):
-        parser.error(f"--pools takes two of these drivers: {', '.join(POOL_SIZES)}")
+    if options.pools and not re.fullmatch("({0}),({0})".format("|".join(drivers.POOL_MIB)), options.pools):
+        parser.error(f"--pools takes two of these drivers: {', '.join(drivers.POOL_MIB)}")
+    if not feature_pairs(offered_features(options.features, options.vms)):
+        parser.error("no two of these features fit together" + " with VMs" * options.vms)
     if not (options.programs / "trouped").exists() and not options.print:
         parser.error(f"{options.programs} has no trouped")
     options.programs = Programs.of_build(options.programs.resolve(), own_programs.resolve())
@@ -67,18 +77,28 @@ def parse_arguments(arguments):
     if not options.what:
         first = random.randrange(10**9)
         options.what, options.minutes = [range(first, first + 10**6)], options.minutes or 10
+    if not options.print:
+        provide_needs(options, parser)
     return options
+
+
+def provide_needs(options, parser):
+    scripts = [each[1] for each in options.what if not isinstance(each, range)]
+    used = {*(options.pools or [driver for script in scripts for driver in script.drivers])}
+    if missing := drivers.missing_programs(used):
+        parser.error(f"these pools need {' and '.join(missing)}")
+    if options.vms or any(script.has_vms for script in scripts):
+        if used & {*drivers.OUTSIDE_THE_HOST}:
+            parser.error("the disks of VMs can only be read on dir and btrfs")
+        options.programs = dataclasses.replace(options.programs, vm_kernel=vms.kept_kernel())
 
 
 def scripts_of(options):
     """Yields each script with its name and its features."""
     for each in options.what:
-        if isinstance(each, range):
-            for seed in each:
-                yield f"seed-{seed}", *generate(seed, options.pools)
-        else:
-            name, script = each
-            yield name, dataclasses.replace(script, drivers=options.pools or script.drivers), []
+        found = ((f"seed-{seed}", *generate(seed, options.features, options.vms)) for seed in each) if isinstance(each, range) else [(*each, [])]
+        for name, script, features in found:
+            yield name, script.on_pools(options.pools or script.drivers), features
 
 
 class Exploration:
@@ -110,7 +130,7 @@ class Exploration:
         self.known_counts.update({fault.script for fault in self.known for finding in result["findings"] if fault.explains(finding, script)})
         findings = self.new_findings(script, result)
         verdict = "cannot go on" if result["error"] else f"breaks promise {' and '.join(sorted({str(each['promise']) for each in findings}))}" if findings else "fine"
-        print(f"{name} ({' '.join([script.setting.name, *script.drivers, *features])}): {verdict}, {result['seconds']:.0f} s", flush=True)
+        print(f"{name} ({' '.join([script.head, *features])}): {verdict}, {result['seconds']:.0f} s", flush=True)
         if result["error"]:
             self.errors += 1
             print("  " + result["error"].replace("\n", "\n  "), flush=True)

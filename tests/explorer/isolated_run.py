@@ -16,13 +16,13 @@ import traceback
 import actions
 from model.script import Script
 from session import Result, Session
-from world import cgroups
+from world import cgroups, drivers
 from world.system import SetUpError
 from world.world import Programs, World
 
-RUN_SECONDS = 20 * 60
+RUN_SECONDS = 30 * 60
 numbers = itertools.count()
-running = set()
+running = {}  # the name of each process's run
 interrupted = threading.Event()
 
 
@@ -30,21 +30,27 @@ def run_script(script, programs, is_traced=False, skips_end=False):
     """Returns the Result as a dictionary, with the `seconds` that it took. All processes, mounts and interfaces end with the namespaces."""
     name, began = f"explorer-{os.getpid()}-{next(numbers)}", time.monotonic()
     command = ["setpriv", "--pdeathsig", "KILL", "unshare", "--mount", "--net", "--pid", "--mount-proc", "--kill-child", sys.executable, "-B", __file__,
-               name, programs.directory, programs.guest, programs.daemon, *["--trace"] * is_traced, *["--skip-end"] * skips_end]
+               name, programs.directory, programs.guest, programs.daemon, *["--trace"] * is_traced, *["--skip-end"] * skips_end,
+               *[f"--vm-kernel={programs.vm_kernel}"] * script.has_vms]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, start_new_session=True) as process:
-        running.add(process)
+        running[process] = name
         try:
             printed = "" if interrupted.is_set() else process.communicate(script.text(), RUN_SECONDS)[0]
         except subprocess.TimeoutExpired:
             printed = ""
         finally:
-            running.discard(process)
-            process.kill()
+            del running[process]
+            kill(process, name)
             cgroups.remove(name)
     if interrupted.is_set():
         raise KeyboardInterrupt
     result = json.loads(printed) if printed else vars(Result(error="the run has crashed, or does not end"))
     return result | {"seconds": time.monotonic() - began}
+
+
+def kill(process, name):
+    drivers.detach_rbd_loops(name)
+    process.kill()
 
 
 @contextlib.contextmanager
@@ -55,8 +61,8 @@ def threads_for_runs(count):
             yield threads
         except BaseException:
             interrupted.set()
-            for process in list(running):
-                process.kill()
+            for process, name in list(running.items()):
+                kill(process, name)
             raise
 
 
@@ -71,10 +77,11 @@ def main():
         parser.add_argument(name)
     parser.add_argument("--trace", action="store_true")
     parser.add_argument("--skip-end", action="store_true", help="without the final checks")
+    parser.add_argument("--vm-kernel", type=pathlib.Path)
     options = parser.parse_args()
     actions.load()
     script, result = Script.parse(sys.stdin.read()), Result()
-    world = World(options.name, Programs(pathlib.Path(options.programs), pathlib.Path(options.guest), options.daemon), script.setting.hosts)
+    world = World(options.name, Programs(pathlib.Path(options.programs), pathlib.Path(options.guest), options.daemon, options.vm_kernel), script)
     try:
         session = Session(world, script, result, lambda text: options.trace and text and print(text, file=sys.stderr))
         if session.run_steps() and not options.skip_end:

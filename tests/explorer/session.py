@@ -22,7 +22,6 @@ from world.world import Outcome
 STEP_CHECKS = (data_stays, copies_restore, one_writer, true_answers, bystanders, events, clients)
 FINAL_CHECKS = (bystanders, final_restores, server_restore, leftovers)
 OPERATION_SECONDS = 90
-GUEST_SECONDS = 10
 WRITE_SECONDS = 0.13  # guests add a record or two, so that no two steps see the same data
 CLUSTER_LAG_SECONDS = 2
 
@@ -137,7 +136,7 @@ class Session:
                 host.await_daemon()
         if not within(OPERATION_SECONDS, lambda: not self.running_operations()):
             yield Finding(4, "endless-operation", f"an operation does not end: {self.running_operations()}")
-        within(GUEST_SECONDS, self.have_all_guests_started)
+        within(self.world.boot_seconds, self.have_all_guests_started)
         time.sleep(WRITE_SECONDS)
 
     def running_operations(self):

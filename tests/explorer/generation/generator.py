@@ -18,6 +18,8 @@ NEEDED_SETTINGS = {"remote": "two-servers", "replication": "two-servers", "clust
 WORLD_FEATURES = ("crashes", "time", "races", "tenant")
 NOT_FOR_LXC = (*WORLD_FEATURES, "backups", "documents", "stacks", "applications", "trash", "space")
 FOR_TENANTS = {CORE, "snapshots", "copies", "volumes", "archives", "trash", "keys", "files", "profiles", "applications", "nics", "boot"}
+FOR_VMS = {"snapshots", "copies", "archives", "images", "trash", "backups", "boot", "remote", "replication", "cluster", "member-loss", "disasters",
+           *WORLD_FEATURES}  # the others need a container, or change the profile with which a VM reports
 SERVER_COMMANDS = ("project", "storage create", "cluster", "auth", "sink", "backup-job", "replication-job", "recover")  # they need no --project
 SHARES = {"crashes": 0.4, "time": 0.5, "races": 0.15, "disasters": 0.2}  # of the commands, compared with another feature
 MISTAKES = 0.06  # the share of commands with an empty or misspelt name, or in the wrong project
@@ -25,8 +27,12 @@ OPTION_CHANCE = 0.25
 DEEPEST_PREPARATION = 4
 
 
-def features():
+def all_features():
     return sorted({"tenant", "clients", *(feature for each in ACTIONS.values() for feature in each.features)} - {CORE})
+
+
+def offered_features(wanted=None, has_vms=False):
+    return [feature for feature in all_features() if (not wanted or feature in wanted) and (not has_vms or feature in FOR_VMS)]
 
 
 def fit_together(chosen):
@@ -34,17 +40,17 @@ def fit_together(chosen):
     return len(needed) <= 1 and not ("clients" in chosen and set(chosen) & set(NOT_FOR_LXC))
 
 
-def feature_pairs():
+def feature_pairs(offered):
     """In an order that mixes the features. Consecutive seeds go through all of them."""
-    pairs = [pair for pair in itertools.combinations(features(), 2) if fit_together(pair)]
+    pairs = [pair for pair in itertools.combinations(offered, 2) if fit_together(pair)]
     random.Random(0).shuffle(pairs)
     return pairs
 
 
-def features_of(seed, dice):
-    pairs = feature_pairs()
+def features_of(seed, dice, offered):
+    pairs = feature_pairs(offered)
     chosen = list(pairs[seed % len(pairs)])
-    for feature in dice.sample(features(), 2):
+    for feature in dice.sample(offered, 2):
         if feature not in chosen and feature not in NEEDED_SETTINGS and fit_together([*chosen, feature]):
             chosen.append(feature)
     return chosen
@@ -77,12 +83,12 @@ class Draft:
 
 
 class Generator:
-    def __init__(self, seed, drivers):
-        self.random = random.Random(seed)
-        self.features = features_of(seed, self.random)
+    def __init__(self, seed, wanted_features, has_vms):
+        self.random, self.has_vms = random.Random(seed), has_vms
+        self.features = features_of(seed, self.random, offered_features(wanted_features, has_vms))
         needed = [NEEDED_SETTINGS[feature] for feature in self.features if feature in NEEDED_SETTINGS]
         self.setting = SETTINGS[needed[0] if needed else self.random.choice(["one-server"] * 7 + ["cluster"])]
-        self.drivers = drivers or self._choose_drivers()
+        self.drivers = self._choose_drivers()
         self.project = "acme" if "tenant" in self.features else self.random.choice(["default"] * 4 + ["shop"])
         self.sketch = Sketch(self.setting)
         self.weights = self._choose_actions()
@@ -112,10 +118,11 @@ class Generator:
         return self.setting.name in needed
 
     def script(self):
-        for _ in range(10 * STEPS):
-            if len(self.steps) < STEPS:
+        count = STEPS // 2 if self.has_vms else STEPS  # a boot takes seconds
+        for _ in range(10 * count):
+            if len(self.steps) < count:
                 self._add_step()
-        return Script(self.setting, self.drivers, tuple(self.steps))
+        return Script(self.setting, self.drivers, tuple(self.steps), self.has_vms)
 
     def _add_step(self):
         race_chance = 0 if self.setting.name == "two-clients" else 0.4 if "races" in self.features else 0.03
@@ -200,7 +207,7 @@ class Generator:
         return draft.project
 
 
-def generate(seed, drivers=None):
+def generate(seed, wanted_features=None, has_vms=False):
     """The script, and its features."""
-    generator = Generator(seed, drivers)
+    generator = Generator(seed, wanted_features, has_vms)
     return generator.script(), generator.features

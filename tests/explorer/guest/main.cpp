@@ -48,6 +48,12 @@ void await_explorer() {
   if (read(release_descriptor, &byte, 1) != 1) std::abort();
 }
 
+/// In a VM. The first report waits until the explorer listens at this serial port.
+void open_port(const char* path) {
+  if (dup3(open(path, O_WRONLY | O_CLOEXEC), report_descriptor, O_CLOEXEC) < 0) std::abort();
+  prctl(PR_SET_NAME, "explorer-guest");
+}
+
 /// liblxc sends SIGPWR or SIGRTMIN+3 to the init of a system container. An application gets SIGTERM.
 int open_stop_signals() {
   sigset_t signals;
@@ -79,7 +85,8 @@ void start_dhcp_client() {
 bool is_data(const mntent& mount) {
   std::string_view path = mount.mnt_dir;
   bool is_disk = path == "/" || path.starts_with("/mnt/") || path.starts_with("/data");
-  return is_disk && std::string_view{mount.mnt_type} != "tmpfs" && hasmntopt(&mount, "rw") != nullptr;
+  std::string_view type = mount.mnt_type; // on virtiofs, a lock does not keep other VMs out
+  return is_disk && type != "tmpfs" && type != "virtiofs" && hasmntopt(&mount, "rw") != nullptr;
 }
 
 /// Moves the store of this mount from `known` to `mounted`, or creates it there.
@@ -113,10 +120,10 @@ std::string new_run() {
   return text.data();
 }
 
-/// `role` is "init" in a system container, "application", or "broken" for an application that soon fails.
-int serve(std::string_view role) {
+/// `role` is "init" in a system container, "vm", "application", or "broken" for an application that soon fails.
+int serve(std::string_view role, const char* port) {
   int signals = open_stop_signals();
-  await_explorer();
+  role == "vm" ? open_port(port) : await_explorer();
   auto run = new_run();
   report({"started", run});
   int listener = open_service();
@@ -128,6 +135,7 @@ int serve(std::string_view role) {
   for (unsigned number = 1; number <= last; ++number) {
     follow_mounts(mounted);
     for (auto& [key, each] : mounted) each.write_record(number, run, random);
+    if (role == "vm") sync(); // a copy of its disk lacks the edits of the tree that are only in its memory
     answer_clients(listener, run);
     while (waitpid(-1, nullptr, WNOHANG) > 0) {
     }
@@ -144,4 +152,6 @@ int serve(std::string_view role) {
 } // namespace
 } // namespace guest
 
-int main(int count, char** arguments) { return guest::serve(count > 1 ? arguments[1] : "init"); }
+int main(int count, char** arguments) {
+  return guest::serve(count > 1 ? arguments[1] : "init", count > 2 ? arguments[2] : "");
+}

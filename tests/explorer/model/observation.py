@@ -8,6 +8,7 @@ import urllib.parse
 
 from model.refs import Ref
 from model.state import Content, Resource, State
+from world import vms
 from world.api import Unavailable
 from world.records import Log
 from world.system import SetUpError
@@ -121,6 +122,10 @@ class Observer:
                 state.contents[holder.key] = earlier.contents.get(holder.key, Content())
 
     def content_of(self, ref):
+        if self.world.has_vms and ref.path.startswith("instances/"):
+            instance = Resource(ref, "instance", "", self.api(ref.site).get(ref.url()))
+            if instance.is_vm:
+                return Content(Log.parse(vms.read_file(self.world, instance, "/store/a-log")))
         content = Content(Log.parse(self._file(ref, "/store/a-log")[1]))
         return dataclasses.replace(content, files=tuple(self._files_below(ref, "/srv"))) if self.reads_files else content
 

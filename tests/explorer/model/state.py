@@ -51,6 +51,10 @@ class Resource:
         return self.config.get("image.type") == "oci"
 
     @property
+    def is_vm(self):
+        return self.type == "instance" and self.body["type"] == "virtual-machine"
+
+    @property
     def is_replica(self):
         return "user.troupe.replica.job" in self.config
 

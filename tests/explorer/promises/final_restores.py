@@ -8,13 +8,13 @@ from model.change import Finding
 from model.refs import Ref, is_true
 from promises.copies_restore import check_opened_store
 from promises.outside_causes import excuses_restore, lacks_space
+from world import vms
 from world.api import Unavailable
 from world.settings import BYSTANDER
 from world.system import within
 
 NAME = "restored"
 MOUNT_POINT = "/mnt/restored"
-GUEST_SECONDS = 30
 MOST_BACKUPS = 3  # each takes seconds
 MOST_COPIES = 16
 
@@ -145,7 +145,7 @@ def read_by_guest(ref, session):
         if not lacks_space(str(refusal), session.memory):
             yield Finding(2, "start-refused", f"no guest starts with {ref}: {refusal!s:.300}")
     else:
-        within(GUEST_SECONDS, lambda: opened() or is_locked())
+        within(3 * session.world.boot_seconds, lambda: opened() or is_locked())
         session.count("read by a guest" if opened() else "not opened")
         if segment := opened():
             yield from check_opened_store(segment, witness)
@@ -166,6 +166,7 @@ def strip_settings(ref, api):
     config = {key: value for key, value in instance["expanded_config"].items() if key.startswith(("volatile.", "image.", "security.idmap", "security.priv"))}
     root = {name: {"type": "disk", "path": "/", "pool": disk["pool"]} for name, disk in instance["expanded_devices"].items() if disk.get("path") == "/"}
     volumes = {"data": {"type": "disk", "path": "/data", "source": "tmpfs:"}} if config.get("image.type") == "oci" else {}
+    config |= vms.PROFILE_CONFIG if instance["type"] == "virtual-machine" else {}
     api.change("PUT", ref.url(), {"config": config, "devices": root | volumes, "profiles": [], "architecture": instance["architecture"]})
 
 

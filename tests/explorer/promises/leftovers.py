@@ -82,4 +82,5 @@ def leftovers_on(host):
     found += [f"firewall table {line.split()[-1]}" for line in host.run("nft", "list", "tables").splitlines()]
     names = (read_process(pid, "cmdline").partition("\0")[0] for pid in processes() if namespace_of(pid, "pid") == namespace_of(host.pid, "pid"))
     found += [f"process {name}" for name in names if not OWN_PROCESSES.fullmatch(name)]
+    found += [f"OSD pool {name}" for name in (host.world.ceph.command("osd", "pool", "ls") if host.world.ceph else [])]
     return found + sorted({f"cgroup {path.name}" for path in cgroups.below(host.world.name, host.name) if path.name.startswith("lxc.payload")})

@@ -6,6 +6,7 @@ from model.change import Finding, has_word
 from model.observation import path_of
 from model.refs import Ref
 from promises.final_restores import is_promised, job_of
+from world.drivers import OUTSIDE_THE_HOST
 from world.settings import FIRST_PASSWORD
 
 WRONG_PASSWORD = re.compile(r"wrong password|password is wrong", re.IGNORECASE)
@@ -13,8 +14,8 @@ WRONG_PASSWORD = re.compile(r"wrong password|password is wrong", re.IGNORECASE)
 
 def at_the_end(session):
     backups = latest_backups(session)
-    if not backups or session.setting.is_cluster:
-        return
+    if not backups or session.setting.is_cluster or {*session.script.drivers} & {*OUTSIDE_THE_HOST}:
+        return  # the pools that it would create are still in use
     job = session.state.resources[job_of(backups[-1])]
     with session.world.empty_host() as host:
         outcome = recover(host, job, session)

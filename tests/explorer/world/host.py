@@ -1,6 +1,7 @@
 """A server's host: namespaces with an init process, a disk that outlasts them, and a port at the switch."""
 
 import os
+import re
 import select
 import shlex
 import signal
@@ -8,9 +9,9 @@ import socket
 import subprocess
 import uuid
 
-from world import cgroups
+from world import cgroups, drivers
 from world.api import Api
-from world.system import SetUpError, mount_new_disk, namespace_of, processes, run, socket_in_network_of, within
+from world.system import SetUpError, mount_new_disk, namespace_of, processes, read_process, run, socket_in_network_of, within
 
 SWITCH_ADDRESS = "10.77.0.254"
 RESOLVER_ADDRESS = ("127.0.0.53", 53)
@@ -60,6 +61,9 @@ class Host:
     def is_on(self):
         return self.holder is not None
 
+    def has_process(self, pid):
+        return bool(re.search(rf"/{self.world.name}/{self.name}\b", read_process(pid, "cgroup")))
+
     def entered(self, *words):
         """The command line that runs a program on this host."""
         return ["nsenter", f"--target={self.pid}", "--mount", "--net", "--uts", "--ipc", "--pid", *words]
@@ -106,6 +110,7 @@ class Host:
     def power_off(self):
         run("ip", "link", "delete", f"port-{self.name}")
         self.resolver.close()
+        drivers.detach_rbd_loops(self.world.name, self.name)
         os.kill(self.pid, signal.SIGKILL)
         cgroups.remove(self.world.name, self.name)
         self.holder.communicate()

@@ -4,8 +4,9 @@ import concurrent.futures
 import dataclasses
 import json
 
+from world import vms
+from world.drivers import common_config, member_config
 from world.system import SetUpError, within
-from world.world import SHARED_POOL_DIRECTORY
 
 POOLS = ("main", "spare")
 NETWORK = "lan"
@@ -13,7 +14,6 @@ SUBNET = "10.88.0"
 BYSTANDER = "bystander"  # another tenant's project. The operator has default, shop and acme, and the user `tenant` is restricted to acme
 SECRET = "secret-of-the-bystander"
 FIRST_PASSWORD = "secret"  # of each backup repository
-POOL_SIZES = {"dir": "200MiB", "btrfs": "400MiB"}
 TENANT_CONFIG = ["restricted=true", "features.images=false", "features.profiles=true", "restricted.snapshots=allow", "restricted.backups=allow",
                  "restricted.networks.filtering=true"]
 PROJECT_CONFIGS = {"shop": ["features.images=false", "features.profiles=false", "features.storage.volumes=true"], "acme": TENANT_CONFIG, BYSTANDER: TENANT_CONFIG}
@@ -84,7 +84,7 @@ def furnish(world, setting, site, drivers):
     if not setting.is_cluster:
         listen(world, site)
     for pool, driver in zip(POOLS, drivers):
-        create_pool(world, site, members, pool, driver)
+        create_pool(world, site, setting.is_cluster, pool, driver)
     for member in members:
         world.must(site, "network", "create", NETWORK, member)
     world.must(site, "network", "create", NETWORK, f"ipv4.address={SUBNET}.1/24", "ipv6.address=none")
@@ -107,30 +107,38 @@ def listen(world, site):
 def add_image_and_projects(world, site):
     """A project or a default profile that has been recovered stays as it is."""
     api = world.hosts[site].api
-    world.must(site, "image", "import", "../guest.tar", "--alias", "guest")
+    world.must(site, "image", "import", "../guest.tar", "--alias", container_image(world))
+    if world.has_vms:
+        world.must(site, "image", "import", str(world.directory / "vm.tar"), "--alias", "guest")
     existing = {project["name"] for project in api.get("/1.0/projects?recursion=1")}
     for project, config in PROJECT_CONFIGS.items():
         if project not in existing:
-            world.must(site, "project", "create", project, *config)
+            world.must(site, "project", "create", project, *config, *["restricted.virtual-machines.lowlevel=allow"] * world.has_vms)
     devices = {"root": {"type": "disk", "path": "/", "pool": POOLS[0]}, "eth0": {"type": "nic", "name": "eth0", "network": NETWORK}}
     for project in ("default", "acme", BYSTANDER):
         profile = api.get(f"/1.0/profiles/default?project={project}")
         if not profile["devices"] and not profile["used_by"]:
-            world.must(site, "profile", "edit", "default", "--project", project, stdin=json.dumps({"devices": devices}))
+            config = vms.PROFILE_CONFIG if world.has_vms and project != BYSTANDER else {}
+            world.must(site, "profile", "edit", "default", "--project", project, stdin=json.dumps({"config": config, "devices": devices}))
 
 
-def create_pool(world, site, members, pool, driver):
-    is_shared = bool(members) and pool == POOLS[0]
-    local_config = [f"source={SHARED_POOL_DIRECTORY}"] if is_shared else [f"size={POOL_SIZES[driver]}"]
-    for member in members:
-        world.must(site, "storage", "create", pool, driver, *local_config, member)
-    world.must(site, "storage", "create", pool, driver, *(["dir.shared=true"] if is_shared else [] if members else local_config))
+def container_image(world):
+    """The operator's commands name the image `guest`, which is a VM's in a run with VMs."""
+    return "container" if world.has_vms else "guest"
+
+
+def create_pool(world, site, is_cluster, pool, driver):
+    create, is_shared = (site, "storage", "create", pool, driver), is_cluster and pool == POOLS[0]
+    for member in world.hosts if is_cluster else ():
+        world.must(*create, *member_config(world, driver, member, pool, is_shared), f"--target={member}")
+    own_config = [] if is_cluster else member_config(world, driver, site, pool, is_shared)
+    world.must(*create, *own_config, *common_config(world, driver, is_shared))
 
 
 def add_bystander(world, site, target):
     """One instance runs, and one is stopped but has had an address."""
     for name in ("shop-floor", "archive"):
-        world.must(site, "launch", "guest", name, "--project", BYSTANDER, "--config", f"environment.PASSWORD={SECRET}", *target)
+        world.must(site, "launch", container_image(world), name, "--project", BYSTANDER, "--config", f"environment.PASSWORD={SECRET}", *target)
     world.must(site, "exec", "shop-floor", "--project", BYSTANDER, "--", "echo", SECRET)
     world.must(site, "wait", "archive", "ipv4", "--project", BYSTANDER)
     world.must(site, "stop", "archive", "--project", BYSTANDER)

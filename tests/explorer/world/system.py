@@ -2,10 +2,12 @@
 
 import contextlib
 import ctypes
+import importlib
 import os
 import pathlib
 import socket
 import subprocess
+import sys
 import time
 
 CLONE_NEWNET = 0x40000000
@@ -22,6 +24,12 @@ def run(*words, stdin=""):
     if done.returncode != 0:
         raise SetUpError(f"{' '.join(done.args)}: {done.stderr.strip()}")
     return done.stdout
+
+
+def end_to_end_module(name):
+    """A helper of tests/e2e. It is loaded only by the runs that need it."""
+    sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / "e2e"))
+    return importlib.import_module(name)
 
 
 def within(seconds, check):
@@ -51,13 +59,13 @@ def namespace_of(pid, kind):
     return None
 
 
-def socket_in_network_of(pid, kind):
+def socket_in_network_of(pid, kind, family=socket.AF_INET):
     """A socket keeps the network namespace in which it was created."""
     with open("/proc/thread-self/ns/net") as own, open(f"/proc/{pid}/ns/net") as other:
         if libc.setns(other.fileno(), CLONE_NEWNET) != 0:
             raise OSError(ctypes.get_errno(), "setns")
         try:
-            return socket.socket(socket.AF_INET, kind)
+            return socket.socket(family, kind)
         finally:
             libc.setns(own.fileno(), CLONE_NEWNET)
 

@@ -3,19 +3,22 @@
 import contextlib
 import dataclasses
 import os
+import re
+import socket
 import threading
 import time
 
 from world.records import Log, tear_between
-from world.system import namespace_of, processes, read_process
+from world.system import processes, read_process, socket_in_network_of
 
 REPORT_DESCRIPTOR, RELEASE_DESCRIPTOR = 10, 11  # as in guest/report.hpp
+REPORT_SOCKET = "explorer-reports"  # an abstract one in the network namespace of a QEMU, which leads to a serial port of its guest
 SCAN_SECONDS = 0.04
 
 
 @dataclasses.dataclass(eq=False)
 class Guest:
-    """One run of an instance's init process."""
+    """One run of a container's init process, or of a VM's QEMU."""
 
     pid: int
     host: str
@@ -67,26 +70,42 @@ class Witness:
         while True:
             known = {guest.pid for guest in self.guests}
             for pid in processes():
-                if pid not in known and read_process(pid, "comm") == "explorer-guest\n":
-                    with contextlib.suppress(OSError, IndexError):  # it was killed meanwhile
-                        self._adopt(pid)
+                name = read_process(pid, "comm") if pid not in known else ""
+                with contextlib.suppress(OSError, IndexError):  # it was killed meanwhile, or QEMU does not listen yet
+                    if name == "explorer-guest\n":
+                        self._adopt_container(pid)
+                    elif name.startswith("qemu-system"):
+                        self._adopt_vm(pid)
             time.sleep(SCAN_SECONDS)
 
-    def _adopt(self, pid):
+    def _adopt_container(self, pid):
         """liblxc's monitor is the guest's parent, and has the container's name in its title."""
         monitor = read_process(pid, "stat").rpartition(")")[2].split()[1]
         title = read_process(monitor, "cmdline").strip("\0").split()
-        hosts = [host.name for host in self.hosts.values() if host.pid and namespace_of(host.pid, "pid") == namespace_of(monitor, "pid")]
         if title[:2] != ["[lxc", "monitor]"]:  # a child of the guest, before its exec
             return
-        project, _, instance = title[-1].rpartition("_")
-        guest = Guest(pid, hosts[0], project or "default", instance)
+        host = self._host_of(monitor)
         reports = open(os.open(f"/proc/{pid}/fd/{REPORT_DESCRIPTOR}", os.O_RDONLY | os.O_NONBLOCK), "rb")
         os.set_blocking(reports.fileno(), True)
-        self.guests.append(guest)
-        threading.Thread(target=self._listen, args=(guest, reports), daemon=True).start()
+        self._add(pid, host, title[-1], reports)
         with open(f"/proc/{pid}/fd/{RELEASE_DESCRIPTOR}", "r+b", buffering=0) as release:
             release.write(b"\n")
+
+    def _adopt_vm(self, pid):
+        names = re.findall(r"\0-name\0guest=([^,]+)", read_process(pid, "cmdline"))
+        host = self._host_of(pid)
+        with socket_in_network_of(pid, socket.SOCK_STREAM, socket.AF_UNIX) as connection:
+            connection.connect(f"\0{REPORT_SOCKET}")
+            self._add(pid, host, names[0], connection.makefile("rb"))
+
+    def _host_of(self, pid):
+        return [host.name for host in self.hosts.values() if host.has_process(pid)][0]
+
+    def _add(self, pid, host, name, reports):
+        project, _, instance = name.rpartition("_")
+        guest = Guest(pid, host, project or "default", instance)
+        self.guests.append(guest)
+        threading.Thread(target=self._listen, args=(guest, reports), daemon=True).start()
 
     def _listen(self, guest, reports):
         with reports:

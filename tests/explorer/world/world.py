@@ -10,14 +10,13 @@ import pathlib
 import subprocess
 import time
 
-from world import images
+from world import drivers, images, vms
 from world.host import STATE_DIRECTORY, SWITCH_ADDRESS, Host
 from world.system import SetUpError, mount_new_disk, run
 from world.witness import Witness
 
 COMMAND_SECONDS = 150
 TIMED_OUT = -1
-SHARED_POOL_DIRECTORY = "/mnt/shared"
 BACKUP_DIRECTORY = pathlib.Path("/mnt/backups")
 
 
@@ -26,6 +25,7 @@ class Programs:
     directory: pathlib.Path  # of any build
     guest: pathlib.Path
     daemon: str = "trouped"
+    vm_kernel: pathlib.Path | None = None  # see vms.kept_kernel
 
     @staticmethod
     def of_build(directory, own_directory):
@@ -45,19 +45,22 @@ class Outcome:
 
 
 class World:
-    def __init__(self, name, programs, host_names):
+    def __init__(self, name, programs, script):
         assert os.getpid() == 1, "it would hide directories of the real machine"
-        self.name = name
+        self.name, self.has_vms = name, script.has_vms
         self.directory = pathlib.Path("/mnt/hosts")
         self.home = pathlib.Path("/mnt/home")
         self.seconds_ahead = 0
+        self.boot_seconds = 90 if self.has_vms else 10  # after which a guest has long started
+        vm_image = vms.image(programs.guest, programs.vm_kernel) if self.has_vms else None
         self._mount_disks(programs)
         self.programs = pathlib.Path("/mnt/programs") / programs.directory.name
-        self.daemon = self.programs / programs.daemon
+        self.daemon = self.programs / (drivers.ceph_daemon() if "ceph" in script.drivers else programs.daemon)
         run("ip", "-batch", "-", stdin=f"link set lo up\nlink add switch up type bridge mcast_snooping 0\naddress add {SWITCH_ADDRESS}/24 dev switch\n")
-        self._add_files_of_clients()
+        self._add_files_of_clients(vm_image)
+        self.ceph = drivers.start_ceph(self, SWITCH_ADDRESS) if "ceph" in script.drivers else None
         self.registry_certificate = images.serve_registry(self.directory / "guest", self.directory)
-        self.hosts = {host: Host(self, host, number) for number, host in enumerate(host_names, 1)}
+        self.hosts = {host: Host(self, host, number) for number, host in enumerate(script.setting.hosts, 1)}
         self.witness = Witness(self.hosts)
 
     def _mount_disks(self, programs):
@@ -75,9 +78,9 @@ class World:
         for directory in ("/var/lib", "/run"):
             run("mount", "-t", "tmpfs", "-o", "mode=755", "hidden", directory)
         (self.directory / "guest").write_bytes(guest)
-        mount_new_disk(pathlib.Path(SHARED_POOL_DIRECTORY), 400)
+        mount_new_disk(pathlib.Path(drivers.SHARED_POOL_DIRECTORY), 400 * (drivers.VM_FACTOR if self.has_vms else 1))
 
-    def _add_files_of_clients(self):
+    def _add_files_of_clients(self, vm_image):
         """A client runs in `files`, and has its archives above that. `lxc` has its own, so that both can write an archive of one name."""
         image = images.system_image(self.directory / "guest")
         for directory in (self.home, self.home / "lxc"):
@@ -85,6 +88,8 @@ class World:
             for page in ("files/page", "files/site/page"):
                 (directory / page).write_text("page\n")
             (directory / "guest.tar").write_bytes(image)
+        if vm_image:
+            (self.directory / "vm.tar").write_bytes(vm_image)
 
     @contextlib.contextmanager
     def empty_host(self):
