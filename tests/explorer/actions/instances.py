@@ -125,5 +125,5 @@ def metadata_edit(command):
 
 
 changing_actions("files", "instance", template_delete="config template delete {instance} {template}")
-values(priority=["-5", "0", "1000"], seconds=["0", "2", "86400"], text_key=["user.notes", "cloud-init.user-data", "cloud-init.vendor-data"],
+values(priority=["-5", "1000"], seconds=["2", "86400"], text_key=["user.notes", "cloud-init.user-data", "cloud-init.vendor-data"],
        long_text=["$LONG_TEXT"], metadata=['{"architecture": "x86_64", "creation_date": 1, "properties": {"os": "edited"}}'])

@@ -26,7 +26,7 @@ def definition(kind_name, extra_fields, draft):
     fields = {"description": draft["text"], "config": {"user.from-file": draft["text"]}, **extra_fields(draft)}
     if draft.random.random() < 0.3 and "$" not in (value := draft.random.choice(values)):
         fields["config"][key] = value
-    if draft.random.random() < 0.2:
+    if draft.random.random() < 0.2 and draft.setting.name != "two-clients":  # lxc ignores such a field, and troupe refuses it
         parts = [fields, *(item for value in fields.values() if isinstance(value, list) for item in value if isinstance(item, dict))]
         part = draft.random.choice(parts)
         name = draft.random.choice(list(part))

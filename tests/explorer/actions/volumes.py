@@ -68,7 +68,7 @@ def volume_move_to_member(command):
 
 def adds_disk(command, owner, **options):
     disk = {"type": "disk", "path": f"/mnt/{command['mount']}", **options}
-    return [Sets(owner, ("devices", command.fields.get("device", "common") or command.fields.get("volume")), disk), SharesDisk(owner, (disk["path"],))]
+    return [Sets(owner, ("devices", command.fields.get("device", "common") or command.fields.get("volume", "")), disk), SharesDisk(owner, (disk["path"],))]
 
 
 @action("volumes snapshots backups replication", "storage volume attach {pool} {volume} {instance} {device:new} /mnt/{mount}", weight=3)

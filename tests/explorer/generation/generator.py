@@ -23,6 +23,7 @@ FOR_VMS = {"snapshots", "copies", "archives", "images", "trash", "backups", "boo
 SERVER_COMMANDS = ("project", "storage create", "cluster", "auth", "sink", "backup-job", "replication-job", "recover")  # they need no --project
 SHARES = {"crashes": 0.4, "time": 0.5, "races": 0.15, "disasters": 0.2}  # of the commands, compared with another feature
 MISTAKES = 0.06  # the share of commands with an empty or misspelt name, or in the wrong project
+MISTAKES_IN_DELETIONS = 0.25  # there, a mistake does the most harm
 OPTION_CHANCE = 0.25
 DEEPEST_PREPARATION = 4
 
@@ -185,7 +186,7 @@ class Generator:
         for field, _ in reversed(found):
             draft[field]
         stdin = CHOOSERS[action.stdin](draft) if action.stdin else ""
-        if is_careless and action.program == "troupe" and self.random.random() < MISTAKES:
+        if is_careless and action.program == "troupe" and self.random.random() < (MISTAKES_IN_DELETIONS if "delete" in head.split() else MISTAKES):
             project = self._make_mistake(draft)
         words = [FIELD.sub(lambda field: draft[field[1]], word) for word in shlex.split(template)]
         if action.program == "troupe" and project != "default" and not action.template.startswith(SERVER_COMMANDS):
