@@ -221,6 +221,29 @@ class Checks(unittest.TestCase):
             "copy web/tuesday": "echo 'Error: Profile \"default\" not found' >&2; exit 1"})
         self.assertLessEqual({(4, "plan-silent"), (2, "start-refused"), (2, "restore-refused")}, {finding[1:] for finding in found})
 
+    def test_backups_that_an_empty_host_does_not_get_back(self):
+        found = self.findings_of("""setting one-server dir dir
+            troupe launch guest web
+            troupe launch guest db
+            troupe backup-job create nightly repository=/mnt/backups/nightly password=secret reserve=0 projects=default
+            troupe backup-job run nightly""", {
+            "backup restore": "$real create guest restored; echo '#!/bin/sh\nsleep 600' | $real file push - restored/sbin/init --mode 755\n"
+                              "$real file pull db/store/a-log - | $real file push - restored/store/a-log --create-dirs; exit",
+            "backup recover": '$real "$@"; $real file delete web/store/a-log; $real delete db\n'
+                              "echo 'Error: Cannot restore the instance default/db: Internal error' >&2; exit 1"})
+        self.assertLessEqual({(2, "recovery-differs"), (2, "recovery-omits"), (2, "restore-differs"), (2, "not-opened")}, {finding[1:] for finding in found})
+
+    def test_a_repository_that_is_gone_and_a_recovery_that_fails(self):
+        found = self.findings_of("""setting one-server dir dir
+            troupe create guest web
+            troupe backup-job create nightly repository=/mnt/backups/nightly password=secret reserve=0 projects=default
+            troupe backup-job run nightly
+            troupe backup-job prune nightly
+            world lose-database a""", {
+            "backup-job prune": "rm -r /mnt/backups/nightly; exit",
+            "recover": "$real recover --auto; $real config set web user.note=x; echo 'Error: Internal error' >&2; exit 1"})
+        self.assertLessEqual({("backup-job prune nightly", 2, "backups-unlisted"), ("lose-database a", 2, "effect-missing")}, found)
+
     def test_a_vm_that_loses_its_data_or_is_killed(self):
         found = self.findings_of("""setting one-server dir dir vms
             troupe launch guest web

@@ -134,10 +134,14 @@ class Session:
                 yield Finding(4, "daemon-ended", f"the daemon of {host.name} has ended by itself")
                 host.spawn_daemon()
                 host.await_daemon()
-        if not within(OPERATION_SECONDS, lambda: not self.running_operations()):
+        if not self.await_operations():
             yield Finding(4, "endless-operation", f"an operation does not end: {self.running_operations()}")
         within(self.world.boot_seconds, self.have_all_guests_started)
         time.sleep(WRITE_SECONDS)
+
+    def await_operations(self):
+        """False if one does not end."""
+        return within(OPERATION_SECONDS, lambda: not self.running_operations())
 
     def running_operations(self):
         try:

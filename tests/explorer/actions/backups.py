@@ -1,5 +1,6 @@
 """Backup jobs. Each call of restic takes a second, so a job selects little."""
 
+import dataclasses
 import shutil
 
 from actions.snapshots import RestoresVolumes
@@ -96,9 +97,10 @@ def damage(world, command):
     return None
 
 
-@action("backups", "damage-repository {job} {extent}", program="world", perform=damage, weight=0.5)
+@action("backups", "damage-repository {job} {extent}", program="world", perform=damage, weight=1.5)
 def damage_repository(command):
-    return [DamagesRepository(command.ref("job"))]
+    """The jobs of one name on two servers share their repository."""
+    return [DamagesRepository(dataclasses.replace(command.ref("job"), site=site)) for site in "ab"]
 
 
 values(latest_backup=["$BACKUP"], extent=["all", "one-pack"])

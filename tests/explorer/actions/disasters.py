@@ -21,6 +21,7 @@ class RecoversInstances(LosesDatabase):
     """Each instance still gets the same settings from its profiles. Snapshots get new IDs, and an entry of the trash becomes `trash-ID`."""
 
     promise = 2
+    is_required = True
 
     def gives_up(self, resource, change):
         return bool(successor_of(resource, change))
@@ -74,6 +75,13 @@ def recover_needlessly(command):
     return []
 
 
+class RegainsQuorum(Manages):
+    is_required = True
+
+    def unmet(self, change):
+        return [f"the survivor does not recover: {each.outcome.errors.strip():.200}" for each in change.executions if not each.has_succeeded]
+
+
 def lose_quorum(world, command):
     survivor, *others = world.hosts.values()
     if len(survivor.api.get("/1.0/cluster/members")) < len(world.hosts):
@@ -95,4 +103,4 @@ def lose_quorum(world, command):
 
 @action("member-loss", "lose-quorum", name="lose_quorum", program="world", perform=lose_quorum, weight=0.5, runs_alone=True)
 def recover_quorum(command):
-    return [*(CutsPower(Ref(host, "")) for host in "bc"), Manages(Ref("a", "*", "*"))]
+    return [*(CutsPower(Ref(host, "")) for host in "bc"), RegainsQuorum(Ref("a", "*", "*"))]

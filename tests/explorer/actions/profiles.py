@@ -32,9 +32,15 @@ def project_delete_by_force(command):
     return [Deletes(command.ref("project")), MayDelete(everything), Kills(everything), Manages(command.at("auth/*"))]
 
 
+class Suspends(Sets):
+    """The suspension stays if an instance cannot be frozen."""
+
+    survives_failure = True
+
+
 @action("projects member-loss", "project suspend {project:suspended_project}")
 def project_suspend(command):
-    return [Sets(command.ref("project"), ("config", "security.suspended"), "true"), Manages(contents_of(command))]
+    return [Suspends(command.ref("project"), ("config", "security.suspended"), "true"), Manages(contents_of(command))]
 
 
 @action("projects", "project resume {project:suspended_project}", weight=1.5)

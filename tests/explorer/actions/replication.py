@@ -45,6 +45,12 @@ class Replicates(Effect):
         for copy in self._copies(change):
             copy.remember(change)
 
+    def remember_possibly(self, change):
+        """A replica has the disks that the user has given its source."""
+        for replica in [each for each in change.after.of_type("instance") if each.is_replica]:
+            if source := change.after.resources.get(source_of(replica.ref)):
+                change.memory.shared_disks[replica.key] = set(change.memory.shared_disks.get(source.key, ()))
+
 
 def source_of(replica):
     return dataclasses.replace(replica, site="a" if replica.site == "b" else "b")

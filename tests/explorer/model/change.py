@@ -8,7 +8,8 @@ from model.state import Resource
 
 SETTINGS = ("config", "devices", "properties")
 COMPUTED_FIELDS = {"expanded_config", "expanded_devices", "used_by", "status", "status_code", "conditions", "last_used_at", "size", "message",
-                   "roles", "database", "location", "locations", "name", "project", "aliases", "state", "snapshots", "backups", "pool", "start_error"}
+                   "roles", "database", "location", "locations", "name", "project", "aliases", "state", "snapshots", "backups", "pool", "start_error",
+                   "members"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -129,7 +130,7 @@ class Change:
                 if execution.has_succeeded or self.is_interrupted or effect.survives_failure]
 
     def certain_effects(self):
-        """Those of the commands that have succeeded, with their executions, unless another command can have changed the result."""
+        """Those that must have come true, with their executions, unless another command can have changed the result."""
         if self.is_interrupted and len(self.executions) > 1:
             return []
         certain = []
@@ -138,8 +139,8 @@ class Change:
             own = [ref for effect in execution.effects for ref in effect.refs()]
             is_alone = not any(one.covers(other) or other.covers(one) for one in own for other in others)
             is_checked = execution.command.program != "lxc" and not execution.command.leaves_name_to_server
-            if execution.has_succeeded and is_alone and is_checked:
-                certain += [(execution, effect) for effect in execution.effects]
+            if is_alone and is_checked:
+                certain += [(execution, effect) for effect in execution.effects if execution.has_succeeded or effect.is_required]
         return certain
 
     def has_effect(self, kind):

@@ -107,7 +107,7 @@ class Command:
 
     @property
     def project(self):
-        return self.fields.get("scope") or "default"
+        return self.fields.get("scope") or ("acme" if self.user == "tenant" else "default")
 
     def at(self, path, site=None, project=None):
         """The resource at this path, by default on the command's site and in its project."""

@@ -46,6 +46,8 @@ class Memory:
         self.forgotten = set()  # the names of the networks and images that a lost database had, and whose files stay
         self.bystanders = {}  # the address of each of their instances
         self.has_booted = False  # whether a host or a daemon has started again
+        self.awaits_start = set()  # the keys of the instances that ran when their host went down, and have not run since
+        self.history = []  # the commands of each step, and the last record of each segment after it
         self.damaged_jobs = {}  # jobs whose repository the world has damaged, and whether a command has failed on it since
 
     def instant_of(self, resource, change):
@@ -65,9 +67,18 @@ class Memory:
         files = content.files if len(change.executions) == 1 else None
         return Instant(content.log.up_to(change.before.synced), latest, files, resource, snapshots)
 
+    def commands_at(self, record):
+        """Those of the step in which its guest went on after this record. They have made a copy that ends with it."""
+        segment, number = record
+        return next((commands for commands, synced in self.history if synced.get(segment, 0) > number), "")
+
     def learn(self, change):
+        commands = " & ".join(" ".join([each.command.program, *each.command.words]) for each in change.executions)
+        self.history.append((commands, change.after.synced_afterwards))
         self._learn_new_copies(change)
         self.has_booted |= change.is_interrupted
+        running = {each.key for each in change.before.of_type("instance") if each.status in ("Running", "Frozen")}
+        self.awaits_start = self.awaits_start | running if change.is_interrupted else self.awaits_start - running
         self.has_filled |= any(has_size_limit(holder) for holder in change.after.of_type("instance", "storage_volume"))
         self.names |= {resource.ref.name for resource in change.after.of_type(*REFERRED_TYPES)}
         self.new_pools |= {(pool.ref.site, pool.ref.name) for pool in change.resources_that_are("created", "storage_pool")}

@@ -27,7 +27,7 @@ def after_step(change):
     if [execution.command.program for execution in change.executions] != ["lxc", "troupe"]:
         return
     lxc, troupe = (execution.outcome for execution in change.executions)
-    is_needless_unset = "unset" in change.executions[1].command.words and " is not set in " in troupe.errors  # a released difference
+    is_needless_unset = "unset" in change.executions[1].command.action.name and " is not set in " in troupe.errors  # a released difference
     if (lxc.status == 0) != (troupe.status == 0) and not is_needless_unset:
         said = (lxc if lxc.status else troupe).errors.strip()
         yield Finding(7, "exit-status", f"troupe ends with {troupe.status} and lxc with {lxc.status}: {said:.200}")

@@ -15,7 +15,7 @@ CLOCK_SLACK_SECONDS = 2
 
 def after_step(change):
     for segment in change.new_segments.values():
-        yield from check_opened_store(segment, change.witness)
+        yield from check_opened_store(segment, change.witness, change.memory)
     for copy in change.resources_that_are("deleted", "instance_snapshot", "storage_volume_snapshot", "trash_entry", "backup", "archive"):
         if not may_vanish(copy, change):
             yield Finding(2, f"{copy.type.replace('_', '-')}-vanished", f"{copy.ref} is gone before its time")
@@ -27,9 +27,11 @@ def after_step(change):
             yield from check_one_instant(change)
 
 
-def check_opened_store(segment, witness):
+def check_opened_store(segment, witness, memory):
     """Whatever a guest finds on a disk was written by a guest, which has described it."""
     where = f"{segment.guest.instance} finds in {segment.mount_point}"
+    if origin := memory.commands_at(segment.found.last):
+        where += f", as it was during `{origin:.200}`,"
     if segment.tear:
         yield Finding(2, "torn", f"{where} that {segment.tear}")
     writer, number = segment.found.last
@@ -119,15 +121,23 @@ def check_one_instant(change):
     """A guest writes each number to its root disk, then to its other disks, and then goes on to the next."""
     for instance in change.after.of_type("instance"):
         root = last_copied_record(instance, change)
-        for disk in instance.writable_disks().values() if root else ():
+        if not root or is_being_written(root[0], instance, change):
+            continue
+        for disk in instance.writable_disks().values():
             volume = change.after.resources.get(change.after.source_of(instance, disk))
             record = volume and not is_shared(volume, change.after) and last_copied_record(volume, change)
             if record and run_of(record[0]) == run_of(root[0]) and root[1] - record[1] not in (0, 1):
                 yield Finding(2, "disks-apart", f"{instance.ref} and {volume.ref} are of different instants")
 
 
+def is_being_written(segment, instance, change):
+    """The disks of a running guest are read one after the other."""
+    guest = change.witness.segments[segment].guest
+    return guest in change.after.guests and (guest.host, guest.project, guest.instance) == (instance.host, instance.ref.project, instance.ref.name)
+
+
 def last_copied_record(holder, change):
-    """None unless this step has put it there, and its guest went on writing afterwards. A disk that was detached earlier ends earlier."""
+    """None unless this step has copied it there, and its guest went on writing afterwards. A disk that was detached earlier ends earlier."""
     content = change.after.contents[holder.key]
     segment, number = content.log.up_to(dict.fromkeys(change.before.synced, math.inf)).last
     is_comparable = segment and content != change.before.contents.get(holder.key) and number < change.after.synced_afterwards[segment]

@@ -10,7 +10,7 @@ from promises.copies_restore import check_opened_store
 from promises.outside_causes import excuses_restore, lacks_space
 from world import vms
 from world.api import Unavailable
-from world.settings import BYSTANDER
+from world.settings import BYSTANDER, container_image, import_container_image
 from world.system import within
 
 NAME = "restored"
@@ -22,6 +22,9 @@ MOST_COPIES = 16
 def at_the_end(session):
     state = session.state
     make_room(session)
+    for site in session.setting.sites:
+        if Ref(site, f"images/aliases/{container_image(session.world)}", "default") not in state.resources:
+            import_container_image(session.world, site)
     copies = [each for each in state.resources.values() if session.memory.instants.get(each.key) and each.expiry > state.time + 300]
     backups = [copy for copy in copies if copy.type == "backup" and is_promised(copy, session)]
     others = [copy for copy in copies if copy.type not in ("backup", "trash_entry") and copy.ref.project != BYSTANDER]
@@ -59,14 +62,17 @@ def is_promised(backup, session):
     return any(each["id"] == backup.body["resource_id"] and each["state"] == "ok" and each["jobs"] == [job.name] for each in statuses)
 
 
+def without(devices):
+    """The options that leave only the root disk."""
+    return [f"--device={name},type=none" for name, device in (devices or {}).items() if device.get("path") != "/"]
+
+
 def restore_command(copy, source, project):
     """It leaves out all settings that can have become invalid, where the command can."""
     is_instance = source.type == "instance"
-    without_devices = [f"--device={name},type=none" for name, device in source.body.get("devices", {}).items() if device.get("path") != "/"]
     match copy.type:
         case "instance_snapshot":
-            without_devices = [f"--device={name},type=none" for name, device in copy.body["devices"].items() if device.get("path") != "/"]
-            return ["copy", f"{copy.ref.parent.name}/{copy.ref.name}", NAME, "--no-profiles", f"--storage={source.pool}", *without_devices]
+            return ["copy", f"{copy.ref.parent.name}/{copy.ref.name}", NAME, "--no-profiles", f"--storage={source.pool}", *without(copy.body["devices"])]
         case "storage_volume_snapshot":
             pool = copy.ref.path.split("/")[1]
             return ["storage", "volume", "copy", f"{pool}/{copy.ref.parent.name}/{copy.ref.name}", f"{pool}/{NAME}"]
@@ -77,9 +83,9 @@ def restore_command(copy, source, project):
         case "image":
             return ["create", copy.ref.name, NAME, "--no-profiles", f"--storage={source.pool}"]
         case "trash_entry":
-            return ["trash", "restore", copy.id, NAME, "--all-projects", f"--target-project={project}", *(without_devices if is_instance else [])]
+            return ["trash", "restore", copy.id, NAME, "--all-projects", f"--target-project={project}", *without(source.body.get("devices"))]
     job, name = copy.ref.path.split("/")[1], copy.body["name"] if is_instance else f"{source.pool}/{copy.body['name']}"
-    return ["backup", "restore", job, name, NAME, f"--id={copy.body['id']}", *(["--expanded", *without_devices] if is_instance else [])]
+    return ["backup", "restore", job, name, NAME, f"--id={copy.body['id']}", *["--expanded"] * is_instance, *without(source.body.get("expanded_devices"))]
 
 
 def check_copy(copy, session):
@@ -138,17 +144,21 @@ def read_by_guest(ref, session):
         return any(each.guest.instance == reader.name and not each.guest.has_ended for each in witness.collisions)
 
     try:
-        (strip_settings if is_instance else create_reader)(ref, api)
+        if is_instance:
+            strip_settings(ref, api)
+        else:
+            create_reader(ref, container_image(session.world), api)
         api.change("PUT", reader.url("/state"), {"action": "start"})
     except Unavailable as refusal:
         session.count("reads refused")
-        if not lacks_space(str(refusal), session.memory):
+        is_late_autostart = session.memory.has_booted and "already running" in str(refusal)
+        if not is_late_autostart and not lacks_space(str(refusal), session.memory):
             yield Finding(2, "start-refused", f"no guest starts with {ref}: {refusal!s:.300}")
     else:
         within(3 * session.world.boot_seconds, lambda: opened() or is_locked())
         session.count("read by a guest" if opened() else "not opened")
         if segment := opened():
-            yield from check_opened_store(segment, witness)
+            yield from check_opened_store(segment, witness, session.memory)
         elif not is_locked() and not session.memory.has_filled and not is_unmapped(ref, api):
             yield Finding(2, "not-opened", f"the guest cannot open its files in {ref}")
     stop(reader, api)
@@ -165,17 +175,20 @@ def strip_settings(ref, api):
     instance = api.get(ref.url())
     config = {key: value for key, value in instance["expanded_config"].items() if key.startswith(("volatile.", "image.", "security.idmap", "security.priv"))}
     root = {name: {"type": "disk", "path": "/", "pool": disk["pool"]} for name, disk in instance["expanded_devices"].items() if disk.get("path") == "/"}
-    volumes = {"data": {"type": "disk", "path": "/data", "source": "tmpfs:"}} if config.get("image.type") == "oci" else {}
+    volumes = {}
+    if config.get("image.type") == "oci":
+        volumes = {"data": {"type": "disk", "path": "/data", "source": "tmpfs:"}}
+        config.pop("security.privileged", None)
     config |= vms.PROFILE_CONFIG if instance["type"] == "virtual-machine" else {}
     api.change("PUT", ref.url(), {"config": config, "devices": root | volumes, "profiles": [], "architecture": instance["architecture"]})
 
 
-def create_reader(ref, api):
+def create_reader(ref, image, api):
     volume = api.get(ref.url())
     devices = {"root": {"type": "disk", "path": "/", "pool": volume["pool"]},
                "volume": {"type": "disk", "path": MOUNT_POINT, "pool": volume["pool"], "source": ref.name}}
     target = {} if volume["location"] in ("", "none") else {"target": volume["location"]}
-    body = {"name": "reader", "source": {"type": "image", "alias": "guest"}, "profiles": [], "devices": devices}
+    body = {"name": "reader", "source": {"type": "image", "alias": image}, "profiles": [], "devices": devices}
     api.change("POST", Ref(ref.site, "instances", ref.project).url(**target), body)
 
 

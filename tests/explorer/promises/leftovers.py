@@ -22,7 +22,7 @@ def at_the_end(session):
     if not all(session.state.sees(host) for host in session.world.hosts):
         return  # what a lost member has cannot be deleted
     for site in session.setting.sites:
-        if refusals := delete_everything(site, session.observer.api(site)):
+        if refusals := delete_everything(site, session):
             yield Finding(5, "undeletable", refusals[0][:300])
             return
     for host in session.world.hosts.values():
@@ -36,11 +36,12 @@ def listed(site, api):
     return [ref for ref in refs if "/snapshots/" not in ref.path]
 
 
-def delete_everything(site, api):
+def delete_everything(site, session):
     """Resources depend on each other, so it goes round until nothing changes. Returns the refusals of the last round."""
-    previous, refusals = None, []
+    api, previous, refusals = session.observer.api(site), None, []
     while (remaining := listed(site, api)) != previous:
         previous, refusals = remaining, []
+        session.await_operations()  # of a schedule
         for ref in remaining:
             release(ref, api)
             if NOT_DELETED.fullmatch(ref.path):

@@ -7,6 +7,7 @@ from model.refs import owner_of
 
 LACKS_SPACE = re.compile(r"No space left|free space|too full|quota exceeded", re.IGNORECASE)
 IS_MISSING = re.compile(r"not found|does not exist|no longer exist", re.IGNORECASE)
+IS_EVACUATED = re.compile(r'"(\w+)" is evacuated')
 IS_TAKEN = re.compile(r"already (in use|used)", re.IGNORECASE)
 
 
@@ -14,6 +15,8 @@ def excuses_restore(refusal, copy, source, place, session):
     """`source` is the holder as it was when it was copied. `place` is the site and the project of the restore."""
     if lacks_space(refusal, session.memory) or is_on_lost_member(copy, session.state):
         return True
+    if member := IS_EVACUATED.search(refusal):
+        return any(each.ref.name == member[1] and each.body["status"] == "Evacuated" for each in session.state.of_type("cluster_member"))
     if IS_MISSING.search(refusal):
         return any(is_missing(name, *place, session.state) for name in session.memory.names if has_word(refusal, name))
     if copy.type != "archive":

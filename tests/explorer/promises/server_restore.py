@@ -2,14 +2,16 @@
 
 import re
 
-from model.change import Finding, has_word
+from model.change import Finding
 from model.observation import path_of
 from model.refs import Ref
 from promises.final_restores import is_promised, job_of
+from promises.outside_causes import excuses_restore
 from world.drivers import OUTSIDE_THE_HOST
 from world.settings import FIRST_PASSWORD
 
 WRONG_PASSWORD = re.compile(r"wrong password|password is wrong", re.IGNORECASE)
+NO_CONFIGURATION = "no backup of a server's configuration"
 
 
 def at_the_end(session):
@@ -18,7 +20,7 @@ def at_the_end(session):
         return  # the pools that it would create are still in use
     job = session.state.resources[job_of(backups[-1])]
     with session.world.empty_host() as host:
-        outcome = recover(host, job, session)
+        outcome = recover(host, job, backups[-1].body["host"], session)
         entries = {entry["id"]: entry for entry in host.api.get("/1.0/ids?all-projects=true")}
         for backup in [each for each in backups if job_of(each) == job.ref]:
             if entry := entries.get(backup.body["resource_id"]):
@@ -26,8 +28,10 @@ def at_the_end(session):
                 content = session.observer.content_of(Ref(host.name, path_of(entry["url"]), entry["project"]))
                 if mismatch := session.memory.instants[backup.key].mismatch(content):
                     yield Finding(2, "recovery-differs", f"{backup.ref} on an empty host {mismatch}")
-            elif not is_refused(backup, outcome):
-                yield Finding(2, "recovery-omits", f"{backup.ref} is not recovered on an empty host: {outcome.text.strip():.300}")
+            elif is_excused(backup, outcome, session):
+                session.count("recoveries refused")
+            else:
+                yield Finding(2, "recovery-omits", f"{backup.ref} is not recovered on an empty host: {outcome.errors.strip() or outcome.output.strip():.300}")
 
 
 def latest_backups(session):
@@ -39,16 +43,21 @@ def latest_backups(session):
     return [backup for backup in existing if session.memory.instants.get(backup.key) and is_promised(backup, session)]
 
 
-def recover(host, job, session):
+def recover(host, job, former_host, session):
     """A change of the password can have been interrupted, so it tries all that the script has set."""
     changes = [line.stdin for step in session.script.steps for line in step if "change-password" in line.words]
+    words = ["troupe", "backup", "recover", f"repository={job.config['repository']}", "password=-", f"--host={former_host}"]
     for password in [*reversed(changes), FIRST_PASSWORD]:
-        outcome = session.world.client(host.name, ["troupe", "backup", "recover", f"repository={job.config['repository']}", "password=-"], password)
+        outcome = session.world.client(host.name, words, password)
         if not WRONG_PASSWORD.search(outcome.errors):
             break
     return outcome
 
 
-def is_refused(backup, outcome):
-    """final_restores.py checks that the backup itself can be restored."""
-    return outcome.status != 0 and has_word(outcome.text, backup.body["name"])
+def is_excused(backup, outcome, session):
+    """The command must fail, and give a cause that the explorer can confirm."""
+    if NO_CONFIGURATION in outcome.errors:
+        return any("configuration=false" in line.words for step in session.script.steps for line in step)
+    refusal = re.search(rf"Cannot restore the [^:]*/{re.escape(backup.body['name'])}: ([^;]*)", outcome.errors)
+    source = session.memory.instants[backup.key].source
+    return bool(refusal) and excuses_restore(refusal[1], backup, source, (backup.ref.site, source.ref.project), session)

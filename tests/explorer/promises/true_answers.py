@@ -108,9 +108,9 @@ def is_unsteady(holder, change):
 
 def is_autostart(difference, change):
     """The boot order can delay a start beyond the step that has booted the host."""
-    config = difference.resource.config
-    should_run = config.get("volatile.last_state.power") == "RUNNING" or config.get("boot.autostart") == "true"
-    return difference.detail == "Running" and should_run and change.memory.has_booted
+    instance = difference.resource
+    should_run = instance.key in change.memory.awaits_start or instance.config.get("boot.autostart") == "true"
+    return difference.detail in ("Starting", "Running") and should_run and change.memory.has_booted
 
 
 def check_end(guest, change):

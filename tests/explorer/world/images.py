@@ -33,7 +33,7 @@ set -- "$1" "$2" $(stat -f -c '%b %a %S' "$1")
 mib=$((($4 - $3 * (100 - $2) / 100) * $5 / 1048576))
 [ $mib -gt 0 ] || exit 0
 [ $mib -le 400 ] || mib=400
-dd if=/dev/urandom of="$1/store/n-bulk" bs=1M count=$mib conv=fsync 2>/dev/null || [ "$2" = 100 ]
+dd if=/dev/urandom of="$1/store/n-bulk" bs=1M count=$mib conv=fsync || [ "$2" = 100 ]
 """
 
 

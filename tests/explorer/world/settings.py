@@ -107,7 +107,7 @@ def listen(world, site):
 def add_image_and_projects(world, site):
     """A project or a default profile that has been recovered stays as it is."""
     api = world.hosts[site].api
-    world.must(site, "image", "import", "../guest.tar", "--alias", container_image(world))
+    import_container_image(world, site)
     if world.has_vms:
         world.must(site, "image", "import", str(world.directory / "vm.tar"), "--alias", "guest")
     existing = {project["name"] for project in api.get("/1.0/projects?recursion=1")}
@@ -120,6 +120,10 @@ def add_image_and_projects(world, site):
         if not profile["devices"] and not profile["used_by"]:
             config = vms.PROFILE_CONFIG if world.has_vms and project != BYSTANDER else {}
             world.must(site, "profile", "edit", "default", "--project", project, stdin=json.dumps({"config": config, "devices": devices}))
+
+
+def import_container_image(world, site):
+    world.must(site, "image", "import", "../guest.tar", "--alias", container_image(world))
 
 
 def container_image(world):
