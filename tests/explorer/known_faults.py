@@ -25,7 +25,7 @@ class KnownFault:
         return DIRECTORY / f"{self.script}.sh"
 
     def explains(self, finding, script):
-        steps = [text_of(step) for step in script.steps[:finding["step"] + 1]]
+        steps = [f"setting {script.head}", *(text_of(step) for step in script.steps[:finding["step"] + 1])]
         last = steps[-1] if finding["step"] < len(script.steps) else ""
         is_alike = re.fullmatch(self.check, finding["check"]) and re.search(self.text, finding["text"]) and re.search(self.command, last)
         return bool(is_alike) and all(any(re.search(pattern, step) for step in steps) for pattern in self.after)
