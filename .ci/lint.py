@@ -43,6 +43,8 @@ Rule = namedtuple("Rule", "files forbidden why")  # two patterns: what a path be
 
 CPP = r".*\.[ch]pp$"
 PRODUCT = r"(?!tests/)" + CPP
+# Text that opens any number of parentheses, and closes only those that it has opened.
+IN_PARENTHESES = r"(?:[^);]|\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\))*?"
 
 RULES = [
     Rule(PRODUCT, r"(?<![.>\w])(?:std::|::)?(?:system|popen)\([^)]", "no shell: spawn with an argument vector"),
@@ -52,6 +54,8 @@ RULES = [
          "use messages/json_text.hpp, which compiles the parser and the serializer once"),
     Rule(CPP, r'(?:\["\w+"\] = |\bjson(?: \w+(?: = )?)?)\{[a-z_][\w.:]*(?:\([^()]*\))?\}',
          "braces around one JSON value are an array for g++ and a copy for clang: write json::array({…})"),
+    Rule(PRODUCT, rf"\bfor \([^()]*?\s:\s{IN_PARENTHESES}(?:\bdb_?(?:\.|->)read|\brecords)\(\)",
+         "a read view in a loop's range stays open for the whole loop: read into a variable first"),
     # These two read the errors of other servers and programs.
     Rule(r"(?!actors/jobs/replicator|gateway/migration/transfer_link)(?:actors|gateway)/" + CPP,
          r"\.message(?:\.(?:find|starts_with|ends_with)\(| [!=]= )", "decide by an error's code, not by its text"),

@@ -11,7 +11,6 @@ import os
 import pathlib
 import re
 import shlex
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -21,6 +20,8 @@ from changes import changed_files
 
 BUILD = pathlib.Path("build/lint")
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME", pathlib.Path.home() / ".cache")) / "troupe" / "clang-tidy"
+TIDY = "clang-tidy-22"
+COMPILER = "clang++-22"
 BATCH_FILES = 12
 CHECKS_ALONE = not os.environ.get("CI")
 Flags = tuple[str, ...]
@@ -77,7 +78,7 @@ def digest(file: str) -> str:
 
 @functools.cache
 def tool() -> tuple[list[str], str]:
-    return re.findall(r"version \S+", output("clang-tidy", "--version")), digest(".clang-tidy")
+    return re.findall(r"version \S+", output(TIDY, "--version")), digest(".clang-tidy")
 
 
 def cache_entry(source: str, flags: Flags) -> pathlib.Path:
@@ -86,7 +87,7 @@ def cache_entry(source: str, flags: Flags) -> pathlib.Path:
 
 
 def findings(source: str, flags: Flags) -> str:
-    command = ["clang-tidy", "-quiet", "--config-file=.clang-tidy", source, "--", *flags, "-ferror-limit=0", "-fno-caret-diagnostics"]
+    command = [TIDY, "-quiet", "--config-file=.clang-tidy", source, "--", *flags, "-ferror-limit=0", "-fno-caret-diagnostics"]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     return "" if done.returncode == 0 else done.stdout or f"{source}: clang-tidy ended with status {done.returncode}\n{done.stderr}"
 
@@ -106,8 +107,7 @@ def errors_alone(source: str, flags: Flags) -> str:
     """A batch hides a missing include, until another run has other batches. CI has no time for this."""
     if not CHECKS_ALONE:
         return ""
-    compiler = pathlib.Path(shutil.which("clang-tidy") or "clang-tidy").resolve().with_name("clang++")
-    done = subprocess.run([compiler, *flags, "-w", "-fsyntax-only", "-fno-caret-diagnostics", source], capture_output=True, text=True, check=False)
+    done = subprocess.run([COMPILER, *flags, "-w", "-fsyntax-only", "-fno-caret-diagnostics", source], capture_output=True, text=True, check=False)
     return done.stderr if done.returncode else ""
 
 

@@ -1,5 +1,5 @@
 # Built with the tree, and by themselves against an installed libtroupe: cmake -S examples -B build -DCMAKE_PREFIX_PATH=...
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 if(NOT TARGET troupe::client)
   project(troupe_examples CXX)
   find_package(troupe REQUIRED)

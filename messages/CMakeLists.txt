@@ -12,9 +12,8 @@ add_custom_command(
   COMMAND ${CMAKE_COMMAND} -E make_directory ${CMAKE_CURRENT_BINARY_DIR}/fresh
   COMMAND ${CAPNP_EXECUTABLE} compile -o ${CAPNPC_CXX_EXECUTABLE}:${CMAKE_CURRENT_BINARY_DIR}/fresh
     --src-prefix=${CMAKE_SOURCE_DIR} -I ${CMAKE_SOURCE_DIR} -I ${CAPNP_INCLUDE_DIRECTORY} ${schemas}
-  COMMAND ${CMAKE_COMMAND} -DFROM=${CMAKE_CURRENT_BINARY_DIR}/fresh/messages -DTO=${CMAKE_CURRENT_BINARY_DIR}
-    -P ${CMAKE_SOURCE_DIR}/cmake/copy_changed.cmake
-  DEPENDS ${schemas} ${CMAKE_SOURCE_DIR}/cmake/copy_changed.cmake
+  COMMAND ${CMAKE_COMMAND} -E copy_directory_if_different ${CMAKE_CURRENT_BINARY_DIR}/fresh/messages ${CMAKE_CURRENT_BINARY_DIR}
+  DEPENDS ${schemas}
   COMMENT "Compiling Cap'n Proto schemas" VERBATIM)
 
 troupe_library(messages USES CapnProto::capnp nlohmann_json::nlohmann_json)

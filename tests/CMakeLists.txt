@@ -56,6 +56,7 @@ troupe_test(lint_manual 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/manu
 troupe_test(lint_tidy 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/tidy_test.py)
 troupe_test(runner 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/runner_test.py)
 troupe_test(dev_script 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/dev_test.py)
+troupe_test(toolchain 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/toolchain_test.py)
 troupe_test(lint_changes 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/changes_test.py)
 troupe_test(deadline 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/deadline_test.py)
 troupe_test(passes 900 /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/ci/passes_test.py)
@@ -64,6 +65,7 @@ set_tests_properties(declared_suites PROPERTIES ENVIRONMENT TROUPE_BIN=${CMAKE_R
 foreach(name lint_rules lint_wording lint_manual lint_tidy lint_changes runner dev_script deadline passes declared_suites)
   troupe_covers(${name} dev .ci/ tests/ci/ tests/runner/ tests/support/deadline.py)
 endforeach()
+troupe_covers(toolchain packaging/toolchain cmake/compiler.cmake)
 troupe_covers(declared_suites tests/claims.toml tests/suites.cmake tests/host/suites.cmake)
 
 # What only tests need is not in the shipped daemon; see docs/internals/fault-injection.md.

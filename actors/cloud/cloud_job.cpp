@@ -236,7 +236,7 @@ outcome<void> check_may_stop(cloud_host& host, member_id member, bool control, b
     if (find_spec(db.read()).value_or(cloud_spec{}).has_ceph) TRY(host.ceph.check_may_stop(own.service_name));
   }
   std::vector<int> osds;
-  for (const auto& osd : status_of(db.read(), member).osds)
+  for (auto status = status_of(db.read(), member); const auto& osd : status.osds)
     if (osd.number >= 0) osds.push_back(osd.number);
   return disks && !osds.empty() ? host.ceph.check_may_stop(osds) : outcome<void>{};
 }

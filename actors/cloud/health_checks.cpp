@@ -33,7 +33,8 @@ bool has_stalled_osd(cloud_host& host) {
 
 std::vector<ceph_check> failing_ceph_checks(cloud_host& host) {
   auto health = host.ceph.health();
-  return health ? health->checks : std::vector<ceph_check>{{"UNREACHABLE", health.error().message, true}};
+  if (health) return health->checks;
+  return {{"UNREACHABLE", health.error().message, true}};
 }
 
 } // namespace

@@ -61,7 +61,7 @@ outcome<void> check_control_survives(const snapshot& records, const member_set& 
 outcome<void> check_ceph_survives(cloud_host& host, const member_set& lost) {
   std::vector<int> osds;
   for (auto id : lost)
-    for (const auto& osd : status_of(host.with.db.read(), id).osds) osds.push_back(osd.number);
+    for (auto status = status_of(host.with.db.read(), id); const auto& osd : status.osds) osds.push_back(osd.number);
   return host.ceph.check_all_active()
       .and_then([&] { return host.ceph.check_may_stop(osds); })
       .map_error([](const error& why) {

@@ -152,7 +152,7 @@ outcome<void> await_pools(const cloud_job& job) {
       return fail(fault::wrong_state, full);
     if (job.spec().state == cloud_state::stopped && !job.spec().had_noout)
       TRY(job.in_ceph([&](auto& ceph) { return ceph.set_noout("", false); }));
-    for (auto id : online_members(job.records())) TRY(check_ceph_pools(job, id));
+    for (auto members = online_members(job.records()); auto id : members) TRY(check_ceph_pools(job, id));
     return {};
   });
 }

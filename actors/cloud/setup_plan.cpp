@@ -239,7 +239,7 @@ outcome<void> plan_init(cloud_host& host, planned_change& plan) {
   plan.spec = {.id = make_uuid_v4(), .setup = asked, .origin = origin_of(records())};
   TRY(check_known_to_all(records(), {{}, {put_record(plan.spec)}}));
   auto servers = asked.servers;
-  for (auto& member : all_members(records()))
+  for (auto members = all_members(records()); auto& member : members)
     if (!member.is_witness && std::ranges::count(servers, member.name, &server_setup::name) == 0)
       servers.push_back({member.name});
   auto known = look_at_all(host, plan, servers);

@@ -131,7 +131,7 @@ outcome<void> create_shared(const cloud_job& job, const shared_resource& wanted,
   TRY(job.edit([&](cloud_edit& cloud) {
     if (std::ranges::count(cloud.spec.origin.created, url) == 0) cloud.spec.origin.created.push_back(url);
   }));
-  for (auto& member : own_keys ? all_assignments(job.records()) : assignments{})
+  for (auto assigned = own_keys ? all_assignments(job.records()) : assignments{}; auto& member : assigned)
     TRY(job.ask(member.id, wanted.name, [&](request_builder to) {
       auto part = to.initPrepare();
       auto config = own_keys(member);
@@ -162,7 +162,7 @@ outcome<void> create_local_pool(const cloud_job& job) {
   shared_resource pool{table::pools, local_pool, job.spec().local_driver, "Storage on each member"};
   if (pool.type == "dir") return create_shared(job, pool);
   if (!job.records().get(table::pools, local_pool))
-    for (auto& member : all_assignments(job.records())) TRY(claim_local_disk(job, member));
+    for (auto assigned = all_assignments(job.records()); auto& member : assigned) TRY(claim_local_disk(job, member));
   return create_shared(job, pool, [](const assignment& member) {
     return config_map{{"source", member.local_disk.path}, {"source.wipe", "true"}};
   });

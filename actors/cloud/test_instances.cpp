@@ -97,7 +97,7 @@ bool is_test_instance(schema::InstanceSpec::Reader spec) {
 outcome<void> delete_test_instances(const cloud_job& job) {
   std::map<member_id, std::string> instances;
   std::vector<member_id> members;
-  for (auto& key : keys_of(job.records(), table::instances, in_project("default", test_prefix)))
+  for (auto keys = keys_of(job.records(), table::instances, in_project("default", test_prefix)); auto& key : keys)
     if (auto spec = load<schema::InstanceSpec>(job.records(), table::instances, key);
         spec && spec->read(is_test_instance)) {
       members.push_back(member_at(location_in(table::instances, spec->bytes())));

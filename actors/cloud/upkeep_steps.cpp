@@ -159,8 +159,8 @@ outcome<void> restart_disks(const cloud_job& job, member_id id) {
   auto before = status_of(job.records(), id);
   TRY(request_action(job, id, &assignment::disk_restarts, &member_status::disk_restarts));
   TRY(job.await_members({id}, "host osd ovn-chassis"));
-  for (const auto& osd :
-       status_of(job.records(), id).osds) // the new release may do the same to the other members' disks
+  // The new release may do the same to the other members' disks.
+  for (auto after = status_of(job.records(), id); const auto& osd : after.osds)
     if (!osd.problem.empty() && osd_of(before, {osd.uuid}).problem.empty())
       return fail(fault::backend_failed, osd.problem);
   return {};

@@ -235,7 +235,8 @@ void take_standing(const news_ptr& me) {
   auto before = std::exchange(me->now, me->with.cluster->now());
   if (me->now.current && !before.current) {
     report_everything(*me);
-    for (auto [origin, number] : counted_events(me->with.db.read())) me->with.cluster->reach(origin, number);
+    for (auto counts = counted_events(me->with.db.read()); auto [origin, number] : counts)
+      me->with.cluster->reach(origin, number);
     // A commit of this member's own syncs all that is before it.
     commit(me->self, me->with, {}, [me, seq = me->with.db.last_seq()](const outcome<void>& done) {
       if (done) send(me->self, me->self, events_on_disk{seq});

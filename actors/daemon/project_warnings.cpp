@@ -85,8 +85,8 @@ void project_warnings::check(const std::string& project) {
 }
 
 void project_warnings::check_all() {
-  for (const auto& url : open_warnings(with_.db.read(), project_escaped)) // an earlier daemon may have raised them
-    reported_.try_emplace(url.substr(project_urls.size()));
+  auto earlier = open_warnings(with_.db.read(), project_escaped); // an earlier daemon may have raised them
+  for (const auto& url : earlier) reported_.try_emplace(url.substr(project_urls.size()));
   check_reported();
   auto projects = keys_of(with_.db.read(), table::projects);
   for (const auto& project : projects)

@@ -252,7 +252,7 @@ namespace {
 // The commit of an interrupted start may be in the cluster's log, and arrive after its guest has been killed here.
 void repeat_start_if_committed(const instance_ptr& me) {
   std::string start;
-  for (auto& record : advancing_operations(me->with.db.read()))
+  for (auto advancing = advancing_operations(me->with.db.read()); auto& record : advancing)
     record.read([&](schema::Operation::Reader op) {
       if (view(op.getKind()) == "instance.start" && view(op.getEntity()) == "instance/" + me->id()) start = op.getId();
     });

@@ -198,7 +198,8 @@ private:
     if (run_.context.is_cancelled()) return job_cancelled();
     auto operation = id_of(TRY(run_.context.ask<operation_record>(whom, std::move(request))));
     TRY(run_.context.await(operation, on_cancel::cancel));
-    for (const auto& notice : notices_of_operation(run_.context.records(), operation)) run_.warnings->add(notice);
+    for (auto notices = notices_of_operation(run_.context.records(), operation); const auto& notice : notices)
+      run_.warnings->add(notice);
     return {};
   }
 

@@ -161,7 +161,8 @@ outcome<pins_ptr> pin_at_rest(const job_run& run, const backup_source& source) {
   if (of.pool.empty())
     users.insert(instance_key(of.project, of.name));
   else
-    for (const auto& user : instances_with_volume(run.context.records(), {of.project, of.pool, of.name}))
+    for (auto attached = instances_with_volume(run.context.records(), {of.project, of.pool, of.name});
+         const auto& user : attached)
       users.insert(user.read([](auto s) { return instance_key(view(s.getProject()), view(s.getName())); }));
   auto own = volume_pin(source.pool, source.volume);
   pin_request request{{{own, pin_kind::read}, {own, pin_kind::freeze}}, "Backing up without a copy"};

@@ -247,7 +247,7 @@ void clear_up_after_jobs(const job_agenda_ptr& me, const std::set<std::string>& 
     if (!find_job(me->with.db.read(), job.kind->type, job.name)) context->cancel();
   for (auto* kind : {&backup_failed, &verification_failed, &backup_overdue, &replication_failed, &replication_overdue,
                      &prune_failed, &drill_failed})
-    for (auto& url : open_warnings(me->with.db.read(), *kind))
+    for (auto warnings = open_warnings(me->with.db.read(), *kind); auto& url : warnings)
       if (!urls.contains(url)) resolve_warning(me->with, *kind, "", url);
   std::erase_if(me->overdue, [&](auto& url) { return !urls.contains(url); });
   std::erase_if(me->ended, [&](auto& entry) { return !urls.contains(entry.first.substr(0, entry.first.find(' '))); });
@@ -298,7 +298,7 @@ void review_jobs(const job_agenda_ptr& me) {
 }
 
 void take_up_jobs(const job_agenda_ptr& me) {
-  for (auto& job : all_jobs(me->with.db.read()))
+  for (auto jobs = all_jobs(me->with.db.read()); auto& job : jobs)
     me->running->spawn(internal_header(), [me, job](job_context& context) {
       auto verifies = [](auto& one) { return one.kind.ends_with(".verify"); }; // which deletes them itself
       if (!is_true(get(job.config, "verify.boot")) || std::ranges::any_of(active_actions(*me, job), verifies)) return;

@@ -139,7 +139,7 @@ void follow_gateway(const ovn_ptr& me, const network_id& id) {
 void follow_southbound(const ovn_ptr& me, const std::set<std::string>& keys, bool) {
   if (!me->southbound->replica().rows(southbound::service_monitor.name).empty()) me->upkeep->request_soon();
   if (std::ranges::none_of(keys, [](auto& key) { return key.starts_with("cr-"); })) return;
-  for (auto& network : ovn_networks_in(me->with.db.read()))
+  for (auto networks = ovn_networks_in(me->with.db.read()); auto& network : networks)
     if (keys.contains(ovn_names{me->owner, network.id()}.gateway_port())) follow_gateway(me, network.id());
 }
 

@@ -10,6 +10,7 @@
 #include "runtime/base/io.hpp"
 #include "runtime/base/text.hpp"
 
+#include <climits>
 #include <filesystem>
 #include <fnmatch.h>
 #include <nlohmann/json.hpp>

@@ -2,6 +2,7 @@
 
 #include "messages/error.hpp"
 
+#include <climits>
 #include <cstdint>
 #include <optional>
 #include <string>

@@ -6,6 +6,7 @@
 #include <ifaddrs.h>
 #include <netinet/in.h>
 #include <optional>
+#include <span>
 
 namespace troupe {
 namespace {
@@ -42,8 +43,7 @@ std::optional<v6> v6_of(const sockaddr* address) {
   return out;
 }
 
-template <class Address>
-bool is_in(const Address& address, const Address& begin, unsigned bits) {
+bool is_in(std::span<const uint8_t> address, std::span<const uint8_t> begin, unsigned bits) {
   auto whole = bits / 8, rest = bits % 8;
   if (!std::equal(begin.begin(), begin.begin() + whole, address.begin())) return false;
   return rest == 0 || (address[whole] ^ begin[whole]) >> (8 - rest) == 0;

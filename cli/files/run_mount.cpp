@@ -6,6 +6,7 @@
 #include "runtime/base/text.hpp"
 
 #include <array>
+#include <climits>
 #include <filesystem>
 #include <iostream>
 #include <poll.h>

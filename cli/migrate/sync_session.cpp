@@ -2,6 +2,7 @@
 
 #include "messages/try.hpp"
 
+#include <climits>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <nlohmann/json.hpp>

@@ -139,7 +139,7 @@ outcome<void> check_may_change_document(const api_session& session, const std::s
 
 std::vector<document_record> shown_documents(const api_session& session) {
   std::vector<document_record> out;
-  for (const auto& [name, it] : documents_in(session.with.db.read(), session.head.project))
+  for (auto documents = documents_in(session.with.db.read(), session.head.project); const auto& [name, it] : documents)
     if (may_see_document(session.head, it)) out.push_back(as_shown(session.head, name, it));
   return out;
 }

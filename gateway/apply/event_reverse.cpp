@@ -71,7 +71,7 @@ outcome<planned_changes> revert_by_trash(const revert_session& session, const re
   planned_change out{.action = "create", .of = of, .to_trash = true};
   if (!of.id.empty() && record_with_id(session.with.db.read(), of.id))
     return fail(fault::already_exists, "It exists again");
-  for (const auto& entry : all_trash(session.with.db.read()))
+  for (auto entries = all_trash(session.with.db.read()); const auto& entry : entries)
     entry.read([&](schema::TrashEntry::Reader e) {
       if (view(e.getResourceId()) == of.id && view(e.getName()) == of.name() &&
           e.getReason() == schema::TrashEntry::Reason::DELETED)

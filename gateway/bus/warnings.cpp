@@ -20,7 +20,7 @@ kj::Promise<void> list_warnings(const call_ptr& c) {
   auto work = [&db = c->with().db, after = text(page.getAfter()), most = page_size(page.getLimit()),
                filter = filter_of(page)]() -> outcome<message<results>> {
     std::map<std::string, message<schema::Warning>> found;
-    for (auto& one : all_warnings(db.read())) {
+    for (auto warnings = all_warnings(db.read()); auto& one : warnings) {
       auto key = one.member == 0 ? one.key : one.key + '@' + std::to_string(one.member);
       if (key > after && (filter.empty() || one.record.read([&](auto warning) { return passes(filter, warning); })))
         found.emplace(std::move(key), one.record);

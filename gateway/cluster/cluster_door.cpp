@@ -136,7 +136,8 @@ void cluster_door::members_changed() {
 
 void cluster_door::ask(member_id whom, const std::shared_ptr<const header>& head, outgoing_request request,
                        make_answer answer, std::function<void(const error&)> refused) {
-  for (auto& one : request_headers(with_.db.read(), head ? *head : header{})) request.headers.push_back(std::move(one));
+  for (auto headers = request_headers(with_.db.read(), head ? *head : header{}); auto& one : headers)
+    request.headers.push_back(std::move(one));
   on_loop([whom, held = std::make_shared<outgoing_request>(std::move(request)), answer = std::move(answer),
            refused = std::move(refused)](parts* all) {
     if (all && !all->client.way_to(whom)) all->client.refresh();

@@ -31,7 +31,8 @@ public:
 
   void forecast() {
     take(plan_restore(job_.with.db.read(), backup_));
-    for (auto& spec : instances_to_reconfigure(job_.with.db.read(), backup_)) lists_["changed"].insert(title_of(spec));
+    for (auto instances = instances_to_reconfigure(job_.with.db.read(), backup_); auto& spec : instances)
+      lists_["changed"].insert(title_of(spec));
   }
 
   outcome<void> run() {
@@ -47,7 +48,8 @@ public:
   }
 
   config_map metadata() {
-    for (auto& one : data_missing_from(job_.with.db.read(), backup_)) lists_["missing"].insert(one);
+    for (auto missing = data_missing_from(job_.with.db.read(), backup_); auto& one : missing)
+      lists_["missing"].insert(one);
     config_map out{{"backup_created_at", dump_json(nlohmann::json(to_rfc3339(backup_.created_at)))}};
     for (auto name : {"created", "changed", "deleted", "missing", "left"})
       out[name] = dump_json(nlohmann::json(lists_[name]), {.on_bad_utf8 = bad_utf8::replace});

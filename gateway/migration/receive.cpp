@@ -84,7 +84,7 @@ outcome<received> receive_instance(transfer_link& from, store& db, storage_drive
   auto spec = input_of<spec_record>(act);
   auto id = spec ? spec->read([](auto s) { return s.getId(); }) : 0;
   std::map<std::string, volume_id> kept;
-  for (auto& each : snapshots_of(db.read(), act.arg("project"), act.arg("name")))
+  for (auto snapshots = snapshots_of(db.read(), act.arg("project"), act.arg("name")); auto& each : snapshots)
     if (std::ranges::count(wanted, name_of_taken(each)) == 0)
       kept.emplace(name_of_taken(each), volume_named(volume_of(each)));
   auto notes = notes_in_index(TRY(receiver.answer(wanted, std::move(kept), id)));

@@ -27,9 +27,9 @@ void get_backup_status(const rest_request& from) {
   reply_from_blocking_thread(from, [from]() -> outcome<std::string> {
     auto project = is_true(from.http->parameter("all-projects")) ? "" : from.project;
     json_list list;
-    for (const auto& one :
-         backup_statuses(from.with().db.read(), from.head->who, project, is_true(from.http->parameter("volumes"))))
-      list.next() += to_json(one);
+    auto statuses =
+        backup_statuses(from.with().db.read(), from.head->who, project, is_true(from.http->parameter("volumes")));
+    for (const auto& one : statuses) list.next() += to_json(one);
     return std::move(list).take();
   });
 }

@@ -217,7 +217,7 @@ private:
     measure_sinks(with_.db.read());
     measure_protection(with_.db.read());
     for (const auto* kind : cloud::health_check_kinds)
-      for (const auto& url : open_warnings(with_.db.read(), kind->warning))
+      for (auto warnings = open_warnings(with_.db.read(), kind->warning); const auto& url : warnings)
         out_.add(metric::cloud_check_failed, 1, {{"kind", kind->label}, {"check", url.substr(url.rfind('/') + 1)}});
     if (is_clustered(with_.db.read()))
       cluster_health(with_.db.read(), *with_.cluster).read([&](auto health) { measure_cluster(health); });

@@ -9,8 +9,9 @@ namespace troupe {
 void get_trash(const rest_request& from) {
   reply_from_blocking_thread(from, [from]() -> outcome<std::string> {
     json_list list;
-    for (const auto& one : shown_trash(from.with().db.read(), from.head->who,
-                                       is_true(from.http->parameter("all-projects")) ? "" : from.project)) {
+    auto entries = shown_trash(from.with().db.read(), from.head->who,
+                               is_true(from.http->parameter("all-projects")) ? "" : from.project);
+    for (const auto& one : entries) {
       if (from.recursion() > 0)
         list.next() += to_json(one);
       else

@@ -28,7 +28,7 @@ void get_warnings(const rest_request& from) {
   if (!filter) return reply_error(from, filter.error());
   auto project = from.http->parameter("project");
   json_list list;
-  for (auto& [key, record, member] : all_warnings(from.with().db.read())) {
+  for (auto warnings = all_warnings(from.with().db.read()); auto& [key, record, member] : warnings) {
     auto shown = to_json(record);
     if (!filter->matches(shown)) continue;
     record.read([&](schema::Warning::Reader w) {

@@ -38,17 +38,13 @@ struct trust_watch::data : std::enable_shared_from_this<trust_watch::data> {
 
 namespace {
 
-bool has(const std::vector<std::string>& list, std::string_view word) {
-  return std::find(list.begin(), list.end(), word) != list.end();
-}
-
 // The users of identities whose groups or provider's groups were changed.
 std::vector<std::string> members_of(const snapshot& records, const std::string& group, bool of_provider) {
   std::vector<std::string> out;
   each_identity(records, [&](std::string_view, const identity_record& one) {
     auto theirs = of_provider ? one.read([](auto i) { return to_vector(i.getProviderGroups()); })
                               : effective_groups(records, one);
-    if (has(theirs, group)) out.push_back(one.read([](auto i) { return text(i.getId()); }));
+    if (std::ranges::contains(theirs, group)) out.push_back(one.read([](auto i) { return text(i.getId()); }));
   });
   return out;
 }
@@ -112,7 +108,7 @@ bool trust_watch::data::is_repeated(const message<schema::Event>& event) {
 void trust_watch::data::cut(message<schema::Event> event) {
   if (is_repeated(event)) return;
   run([this, event = std::move(event)] {
-    for (auto& user : losers_of(with.db.read(), event)) {
+    for (auto losers = losers_of(with.db.read(), event); auto& user : losers) {
       ends->erase(user); // its next credential may expire earlier
       post(with.find(role::operations), permissions_narrowed{user});
       lost(user);

@@ -123,7 +123,7 @@ std::string own_state_json(const services& with) {
                        {"processes", host.procs},
                        {"logical_cpus", get_nprocs()}}},
                      {"storage_pools", nlohmann::json::object()}};
-  for (auto& name : keys_of(with.db.read(), table::own_pools))
+  for (auto keys = keys_of(with.db.read(), table::own_pools); auto& name : keys)
     if (auto space =
             driver_of_pool(with, name).and_then([](const driver_ptr& driver) { return measure_pool(*driver); }))
       out["storage_pools"][name] = parse_json(to_json(*space));

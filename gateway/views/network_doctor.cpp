@@ -102,7 +102,7 @@ outcome<network_findings> diagnose_networks(const services& with, const std::str
     return add_network_findings(out, with, {home_of(with.db.read(), project, feature::networks), name}).map([&] {
       return out;
     });
-  for (auto& network : all_networks(with.db.read()))
+  for (auto networks = all_networks(with.db.read()); auto& network : networks)
     if (auto added = add_network_findings(out, with, network.id()); !added && added.error().code != fault::not_found)
       return tl::unexpected{added.error()};
   add_findings(out, "/1.0", diagnose_bgp(with));

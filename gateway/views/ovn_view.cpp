@@ -110,7 +110,7 @@ finding_list recent_denials(const services& with, const managed_network& network
   auto hits = event_matcher::parse({.subjects = {"*.network-acl.*.hit", "*.network.*.acl-hit"}});
   if (!hits) return {};
   std::vector<std::string> entities{history_prefix("network", network.project, network.name)};
-  for (auto& key : keys_of(with.db.read(), network_tables().acls, network.project + '/'))
+  for (auto keys = keys_of(with.db.read(), network_tables().acls, network.project + '/'); auto& key : keys)
     entities.push_back(history_prefix("network-acl", network.project, network_id::of_key(key).name));
   std::map<std::string, std::pair<int64_t, finding>> found; // by message
   for (auto& entity : entities) {

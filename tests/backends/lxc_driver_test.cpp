@@ -148,6 +148,7 @@ TEST_CASE("a start has the processor time of a group of its own", "[lxc]") {
   bool unified = groups.path("c1", "cpu").empty();
   auto all = fs::path{groups.path("c1", unified ? "" : "cpu")}.parent_path() / (unified ? "cpu.weight" : "cpu.shares");
   take_down(world, boot(world, world.plan())); // the group of all is there from now on
+  world.driver->sweep("c1");                   // as the daemon does after a stop: the monitor's group may still be busy
   if (!fs::exists(all)) {
     WARN("no processor time is shared out here");
     return;

@@ -8,7 +8,7 @@ import tempfile
 import unittest
 
 DEV = pathlib.Path(__file__).resolve().parents[2] / "dev"
-PROJECT = """cmake_minimum_required(VERSION 3.25)
+PROJECT = """cmake_minimum_required(VERSION 4.4)
 project(small NONE)
 add_custom_target(where COMMAND echo sources in ${CMAKE_SOURCE_DIR})
 """
@@ -39,7 +39,7 @@ class OtherCheckouts(unittest.TestCase):
         top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
         original, copy = top / "original", top / "copy"
         (original / "packaging").mkdir(parents=True)
-        for name in ("dev", "CMakePresets.json", "packaging/programs"):
+        for name in ("dev", "CMakePresets.json", "packaging/programs", "packaging/toolchain"):
             shutil.copy(DEV.parent / name, original / name)
         (original / "CMakeLists.txt").write_text(PROJECT)
         subprocess.run([original / "dev", "build", "where"], capture_output=True, check=True)

@@ -20,6 +20,7 @@ BROKEN = {
     "wait for an event instead of sleeping": ("net/a.cpp", "std::this_thread::sleep_for(1s);"),
     "use messages/json_text.hpp, which compiles the parser and the serializer once": ("net/a.cpp", "auto text = value.dump();"),
     "braces around one JSON value are an array for g++ and a copy for clang: write json::array({…})": ("cli/a.cpp", 'setup["pools"] = {entry(a, b)};'),
+    "a read view in a loop's range stays open for the whole loop: read into a variable first": ("actors/a.cpp", "for (auto& key : keys_of(of(job).db.read(), table::pools)) wait(key);"),
     "plan is moved and used in the same call": ("net/a.cpp", "auto done = start(plan.name, [plan = std::move(plan)] {});"),
     "finish it, or say it in an issue": ("tests/a.hpp", "int x; // TO" + "DO: more"),
     "no paths of one machine": ("docs/a.md", "see /ho" + "me/somebody/notes"),
@@ -36,6 +37,7 @@ BROKEN = {
 OTHER_BEHAVIOURS = ("auto f = [self]() -> caf::behavior { return {[self](const stop&) {}}; };", "caf::behavior serve = {[self](const stop&) {}};",
                     "caf::behavior serve{[self](const stop&) {}};", "self->become([self](const stop&) {});")
 FINE = {
+    "actors/a.cpp": "for (auto keys = keys_of(job.records()); auto& key : keys) load(job.records(), key);\nfor (auto& key : all()) load(db.read(), key);\n",
     "actors/events/a.cpp": '#include "actors/config/keys.hpp"\n#include "messages/error.hpp"\ncaf::behavior sink() {\n  return handlers{[](const stop&) {}};\n}\n',
     "runtime/a.cpp": "caf::behavior supervise() {\n  return {[](caf::get_atom) {}};\n}\n",
     "cli/a.cpp": '#include "runtime/base/text.hpp"\n',

@@ -53,7 +53,7 @@ class PassesTest(RunnerCase):
         self.assertEqual(self.due(), ["lvm", "zfs"])
         self.assertEqual(self.run_due("--match", "zfs"), (0, {"zfs": "passed"}))
         last = read_passes(self.table)["zfs"]
-        self.assertEqual((last.commit, last.compiler), (self.first_commit, "g++ 12.2.0"))
+        self.assertEqual((last.commit, last.compiler), (self.first_commit, "g++ 16.2.0"))
         self.assertEqual((self.due(), self.claims()), (["lvm"], ("on ZFS", "on both")))
         self.run_due()
         self.assertEqual((self.due(), self.claims()), ([], ("on ZFS; on both", "")))
@@ -69,6 +69,12 @@ class PassesTest(RunnerCase):
                 self.assertEqual(self.due(), ["zfs"])
                 self.git("reset", "--hard", "HEAD~")
                 self.assertEqual(self.due(), [])
+
+    def test_a_pass_with_another_major_version_of_the_compiler_is_due(self):
+        self.run_due()
+        self.change_pass("zfs", compiler="g++ 16.1.0")
+        self.change_pass("lvm", compiler="g++ 12.2.0")
+        self.assertEqual(self.due(), ["lvm"])
 
     def test_a_suite_covers_what_its_script_uses(self):
         self.write({"tests/host/disk_test.py": 'import helper  # run_inside("e2e/inner_test.py"), "docs/disks.md"\n' + PRINT_SUMMARY,

@@ -1,5 +1,6 @@
 """A small checkout for tests/runner, with a build directory whose suites are shell commands."""
 
+import os
 import pathlib
 import re
 import subprocess
@@ -10,7 +11,7 @@ import unittest
 
 RUNNER = pathlib.Path(__file__).resolve().parents[1] / "runner"
 sys.path.insert(0, str(RUNNER))
-COMPILER = 'set(CMAKE_CXX_COMPILER_ID "GNU")\nset(CMAKE_CXX_COMPILER_VERSION "12.2.0")\n'
+COMPILER = 'set(CMAKE_CXX_COMPILER_ID "GNU")\nset(CMAKE_CXX_COMPILER_VERSION "16.2.0")\n'
 PRINT_SUMMARY = 'print("Ran 1 test in 0.1s\\n\\nOK")\n'
 
 
@@ -41,8 +42,8 @@ class RunnerCase(unittest.TestCase):
             out.write(f"add_test({name} /bin/sh -c [=[cd {self.build}; echo {name} | tee -a started; {script}]=])\nset_tests_properties({name} PROPERTIES {properties})\n")
 
     def begin(self, *options, **variables):
-        return subprocess.Popen([sys.executable, "-B", RUNNER / "run.py", self.root, self.build, *options], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                                env={"PATH": "/usr/bin:/bin", **variables})
+        return subprocess.Popen([sys.executable, "-B", RUNNER / "run.py", self.root, self.build, "--gcc", "16", *options], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                                env={"PATH": os.environ["PATH"], **variables})
 
     def finish(self, process):
         """The exit status, and the verdicts of the table."""

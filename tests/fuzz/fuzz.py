@@ -29,8 +29,8 @@ def replay(program: str) -> int:
 
 
 def build(jobs: int | None) -> None:
-    subprocess.run(["cmake", "-S", ROOT, "-B", BUILD, "-G", "Ninja", "--log-level=WARNING", "-DCMAKE_C_COMPILER=clang",
-                    "-DCMAKE_CXX_COMPILER=clang++", "-DTROUPE_SANITIZE=address,undefined,fuzzer-no-link",
+    subprocess.run(["cmake", "-S", ROOT, "-B", BUILD, "-G", "Ninja", "--log-level=WARNING", "-DCMAKE_C_COMPILER=clang-22",
+                    "-DCMAKE_CXX_COMPILER=clang++-22", "-DTROUPE_SANITIZE=address,undefined,fuzzer-no-link",
                     "-DCMAKE_CXX_FLAGS=-O1 -gline-tables-only -fno-sanitize-recover=all -D_GLIBCXX_ASSERTIONS -Wno-unknown-warning-option"], check=True)
     subprocess.run(["ninja", "-C", BUILD, *([f"-j{jobs}"] if jobs else []), "troupe-fuzz"], check=True)
 

@@ -12,21 +12,24 @@ from tested_page import CLAIMS, render_page
 
 
 class History:
-    def __init__(self, checkout: pathlib.Path, sources: Sources, build: pathlib.Path, suites: list[Suite]) -> None:
+    def __init__(self, checkout: pathlib.Path, sources: Sources, build: pathlib.Path, suites: list[Suite], gcc: int) -> None:
         """`checkout` has the table. `sources` are what `build` is made of: that checkout, or a copy of it. `suites`: all."""
         self.checkout, self.sources, self.build, self.suites = checkout, sources, build, suites
+        self.compiler_series = f"g++ {gcc}."
 
     def passes(self) -> dict[str, Pass]:
         """Read again each time: git can change the file while a run lasts."""
         return read_passes(self.checkout / PASSES)
 
     def due_among(self, suites: list[Suite]) -> set[str]:
-        """The names of those that have never passed, have failed since, or cover a file that has changed since."""
+        """The names of those that have never passed with this major version of GCC, have failed since, or cover a file that has changed since."""
         passes = self.passes()
 
         def is_current(suite: Suite) -> bool:
             last = passes.get(suite.name)
-            return last is not None and not last.has_failed_since and last.digest == self.sources.digest_for(suite, self.build)
+            if last is None or last.has_failed_since or not last.compiler.startswith(self.compiler_series):
+                return False
+            return last.digest == self.sources.digest_for(suite, self.build)
 
         return {suite.name for suite in suites if not is_current(suite)}
 

@@ -28,6 +28,7 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("sources", type=path)
     parser.add_argument("build", type=path)
+    parser.add_argument("--gcc", type=int, required=True, metavar="MAJOR", help="the version that builds releases; passes with another are due")
     parser.add_argument("--levels", default="basic", help="separated by commas")
     parser.add_argument("--match", action="append", help="regular expression for the names; can be repeated")
     parser.add_argument("--ci", type=int, metavar="RELEASE", help="add CI's choice after the release with this number")
@@ -148,7 +149,7 @@ def main() -> int:
     if options.jitter:
         os.environ["TROUPE_JITTER"] = "1"
     sources, suites = Sources(options.sources), read_suites(options.build)
-    history = History(options.record or options.sources, sources, options.build, selection.without_parts(suites))
+    history = History(options.record or options.sources, sources, options.build, selection.without_parts(suites), options.gcc)
     chosen = choose(options, suites)
     if options.list:
         print_list(options, history, chosen)

@@ -57,7 +57,7 @@ def read_suites(build: pathlib.Path) -> list[Suite]:
 
 
 def read_compiler(build: pathlib.Path) -> str:
-    """For example "g++ 12.2.0"."""
+    """For example "g++ 16.2.0"."""
     facts = max(build.glob("CMakeFiles/*/CMakeCXXCompiler.cmake"), key=lambda file: file.stat().st_mtime).read_text()
     values = dict(re.findall(r'^set\(CMAKE_CXX_COMPILER_(ID|VERSION) "(.*)"\)', facts, re.MULTILINE))
     return f"{'g++' if values['ID'] == 'GNU' else values['ID'].lower()} {values['VERSION']}"

@@ -6,6 +6,7 @@
 
 #include <archive.h>
 #include <archive_entry.h>
+#include <climits>
 #include <ext2fs/ext2fs.h>
 #include <memory>
 #include <set>
@@ -166,8 +167,8 @@ outcome<void> print_archive(const ext_reader& files, const ext_entry& top) {
     if (one.type() != S_IFREG && one.type() != S_IFDIR && one.type() != S_IFLNK) continue;
     if (one.type() == S_IFDIR && !directories.insert(one.number).second) return ext_result(EXT2_ET_DIR_CORRUPTED);
     TRY(add_to_archive(tar.get(), files, one));
-    for (auto& child : TRY(files.children(one)))
-      due.push_back({one.name + '/' + child.name, child.number, child.inode});
+    auto children = TRY(files.children(one));
+    for (auto& child : children) due.push_back({one.name + '/' + child.name, child.number, child.inode});
   }
   return ext_result(archive_write_close(tar.get()) == ARCHIVE_OK ? 0 : EIO);
 }

@@ -2,6 +2,7 @@
 
 #include "backends/storage/tree_walk.hpp"
 
+#include <climits>
 #include <string>
 
 namespace troupe::lxc {

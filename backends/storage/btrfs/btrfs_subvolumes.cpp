@@ -9,6 +9,7 @@
 #include <array>
 #include <btrfsutil.h>
 #include <cerrno>
+#include <climits>
 #include <cstdlib>
 #include <cstring>
 #include <endian.h>

@@ -18,6 +18,7 @@
 #include "runtime/base/uuid.hpp"
 
 #include <cerrno>
+#include <climits>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>

@@ -5,6 +5,7 @@
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
+#include <climits>
 #include <linux/fs.h>
 #include <linux/openat2.h>
 #include <set>

@@ -17,7 +17,7 @@ outcome<std::string> server_name_in(const rest_request& from) {
 
 void get_members(const rest_request& from) {
   json_list list;
-  for (auto& one : show_members(from.with(), from.with().db.read())) {
+  for (auto members = show_members(from.with(), from.with().db.read()); auto& one : members) {
     if (from.recursion() > 0)
       list.next() += to_json(one);
     else

@@ -2,7 +2,8 @@
 
 #include "net/cidr.hpp"
 
-#include <cstdbool>
+#include <stdbool.h> // NOLINT(modernize-deprecated-headers): without it, ldns defines `bool` as a macro
+
 #include <istream>
 #include <ldns/ldns.h>
 #include <map>

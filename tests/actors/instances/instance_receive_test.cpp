@@ -33,7 +33,7 @@ public:
 
   std::string listed() const {
     std::string names;
-    for (auto& each : snapshots_of(db_->read(), "default", "web"))
+    for (auto snapshots = snapshots_of(db_->read(), "default", "web"); auto& each : snapshots)
       names += each.read([](auto s) { return text(s.getName()); }) + " ";
     return names;
   }

@@ -54,7 +54,7 @@ struct family : stage {
   }
   names warnings_in_force(const warning_kind& kind) {
     names out;
-    for (auto& each : all_warnings(db->read()))
+    for (auto warnings = all_warnings(db->read()); auto& each : warnings)
       each.record.read([&](schema::Warning::Reader warning) {
         if (view(warning.getType()) == kind.type && warning.getStatus() != schema::Warning::Status::RESOLVED)
           out.push_back(text(warning.getEntityUrl()));
@@ -163,7 +163,7 @@ TEST_CASE("the last update of a warning counts, also if earlier ones are not com
     REQUIRE(open_warnings(f.with.db.read(), warnings::actor_stalled) == names{open.begin(), open.end()});
   }
   std::map<std::string, int64_t> counted;
-  for (auto& one : all_warnings(f.with.db.read()))
+  for (auto warnings = all_warnings(f.with.db.read()); auto& one : warnings)
     one.record.read([&](auto w) { counted[text(w.getEntityUrl())] = w.getCount(); });
   CHECK(counted == raised);
 }

@@ -2,6 +2,8 @@
 
 #include "actors/operations/operation_view.hpp"
 
+#include <climits>
+
 using namespace troupe;
 using state = schema::Operation::State;
 using effect = schema::CancelEffect;

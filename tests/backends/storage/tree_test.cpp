@@ -3,6 +3,7 @@
 #include "backends/storage/volume_tree.hpp"
 #include "tests/backends/storage/pool_fixture.hpp"
 
+#include <climits>
 #include <sys/mount.h>
 #include <sys/resource.h>
 #include <sys/xattr.h>
