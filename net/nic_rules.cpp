@@ -8,7 +8,7 @@
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <cstdio>
+#include <format>
 
 namespace troupe {
 namespace {
@@ -21,11 +21,7 @@ std::string not_raw(const cidr& subnet) {
   auto first = network_of(subnet), last = nth_address(subnet, -1);
   auto hex = [&](const cidr& address) {
     std::string out = "0x";
-    char part[3];
-    for (unsigned i = 0; i < (subnet.prefix + 7) / 8; ++i) {
-      std::snprintf(part, sizeof part, "%02x", address.bytes[i]);
-      out += part;
-    }
+    for (unsigned i = 0; i < (subnet.prefix + 7) / 8; ++i) out += std::format("{:02x}", address.bytes[i]);
     return out;
   };
   auto what = " @th,64," + std::to_string((subnet.prefix + 7) / 8 * 8) + " != ";
@@ -97,11 +93,8 @@ outcome<void> add_nic(texts& to, const nic_rules& nic) {
     rules += in + "limit rate over " + std::to_string(bytes) + " bytes/second burst " +
              std::to_string(std::max(drop_burst_min, bytes / 10)) + " bytes drop\n";
   }
-  if (nic.priority > 0) {
-    char text[32];
-    std::snprintf(text, sizeof text, "%x:%x", nic.priority >> 16, nic.priority & 0xffff);
-    rules += in + "meta priority set " + text + "\n";
-  }
+  if (nic.priority > 0)
+    rules += std::format("{}meta priority set {:x}:{:x}\n", in, nic.priority >> 16, nic.priority & 0xffff);
   bool mac = nic.mac_filtering || nic.ipv4_filtering || nic.ipv6_filtering;
   if (mac) rules += in + "ether saddr != " + lower(nic.hwaddr) + " drop\n";
   outcome<void> done;

@@ -27,7 +27,7 @@ index_sums derive_all(const index_definition& index, const snapshot& records) {
 } // namespace
 
 std::vector<write> index_writes(const index_definition& index, const write& change, const record_reader& before) {
-  if (std::ranges::find(index.tables, change.where) == index.tables.end()) return {};
+  if (!std::ranges::contains(index.tables, change.where)) return {};
   auto old = before(change.where, change.key);
   if (old == change.value) return {};
   index_sums differences;

@@ -3,10 +3,10 @@
 #include <cerrno>
 #include <climits>
 #include <cstdint>
-#include <cstdio>
 #include <cstdlib>
 #include <fcntl.h>
 #include <filesystem>
+#include <format>
 #include <memory>
 #include <sys/stat.h>
 #include <sys/un.h>
@@ -43,9 +43,7 @@ constexpr row rows[] = {
 std::string id_of(const std::string& path) {
   uint64_t hash = 0xcbf29ce484222325; // FNV-1a: stable for ever, and nobody gains by a collision
   for (char c : path) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
-  char text[9];
-  std::snprintf(text, sizeof text, "%08x", static_cast<uint32_t>(hash ^ hash >> 32));
-  return text;
+  return std::format("{:08x}", static_cast<uint32_t>(hash ^ hash >> 32));
 }
 
 /// `fresh` becomes true if there was none.

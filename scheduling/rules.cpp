@@ -7,7 +7,7 @@ namespace {
 
 bool is_named(const member_model& member, std::string_view entry) {
   if (!entry.starts_with('@')) return entry == member.name;
-  return std::ranges::find(member.groups, entry.substr(1)) != member.groups.end();
+  return std::ranges::contains(member.groups, entry.substr(1));
 }
 
 bool is_excluded_by(const std::vector<std::string>& entries, const member_model& member) {

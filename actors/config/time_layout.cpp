@@ -1,9 +1,9 @@
 #include "actors/config/time_layout.hpp"
 
 #include <algorithm>
-#include <cstdio>
 #include <cstdlib>
 #include <ctime>
+#include <format>
 #include <iterator>
 
 namespace troupe {
@@ -54,9 +54,7 @@ size_t add_zone(std::string& out, std::string_view layout, const std::tm& at) {
       out += ':';
       continue;
     }
-    char two[8];
-    std::snprintf(two, sizeof two, "%02d", static_cast<int>(*part++));
-    out += two;
+    out += std::format("{:02}", *part++);
     ++i;
   }
   return form->size() + 1;

@@ -10,6 +10,7 @@
 #include "runtime/base/text.hpp"
 #include "runtime/log.hpp"
 
+#include <format>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -114,8 +115,7 @@ void send_test(const sink_task_ptr& task) {
 write put_dead_letter(const std::string& sink, const delivery& refused, const error& why, unsigned attempts) {
   auto record = to_record(refused);
   log().warn("Sink {} gives up on event {}: {}", sink, record.id, why.message);
-  char key[32];
-  std::snprintf(key, sizeof key, "%010u/%020llu", refused.at.epoch, static_cast<unsigned long long>(refused.at.seq));
+  auto key = std::format("{:010}/{:020}", refused.at.epoch, refused.at.seq);
   return put(table::dead_letters, dead_letters_of(sink) + key, dead_letter::make([&](schema::DeadLetter::Builder made) {
                made.setCursor(record.id);
                made.setSubject(record.subject);

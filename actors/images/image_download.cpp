@@ -6,7 +6,7 @@
 #include "backends/image/oci/registry.hpp"
 
 #include <cmath>
-#include <cstdio>
+#include <format>
 
 namespace troupe {
 namespace {
@@ -18,9 +18,7 @@ std::string size_text(double bytes) {
   constexpr const char* units[] = {"B", "kB", "MB", "GB", "TB"};
   size_t unit = 0;
   for (; bytes >= 1000 && unit + 1 < std::size(units); ++unit) bytes /= 1000;
-  char out[32];
-  std::snprintf(out, sizeof out, unit ? "%.1f%s" : "%.0f%s", bytes, units[unit]);
-  return out;
+  return std::format("{:.{}f}{}", bytes, unit ? 1 : 0, units[unit]);
 }
 
 std::string time_text(double seconds) {

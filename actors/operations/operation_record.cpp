@@ -10,6 +10,7 @@
 #include "messages/percent.hpp"
 #include "runtime/base/uuid.hpp"
 
+#include <format>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -286,9 +287,7 @@ void add_to_history(batch& into, schema::Operation::Reader op) {
 std::string make_operation_id(uint32_t member) {
   auto id = make_uuid_v7();
   if (member == 0) return id;
-  char digits[16];
-  std::snprintf(digits, sizeof digits, "%06x", member);
-  return id.substr(0, member_mark_at).append(member_mark).append(digits);
+  return std::format("{}{}{:06x}", id.substr(0, member_mark_at), member_mark, member);
 }
 
 uint32_t member_in_id(std::string_view id) {
@@ -369,10 +368,8 @@ request_row read_request_row(std::string_view value) {
 }
 
 std::string first_id_of(int64_t ns) {
-  char id[16];
   auto ms = static_cast<uint64_t>(ns / 1'000'000);
-  std::snprintf(id, sizeof id, "%08x-%04x", static_cast<unsigned>(ms >> 16), static_cast<unsigned>(ms & 0xffff));
-  return id;
+  return std::format("{:08x}-{:04x}", static_cast<uint32_t>(ms >> 16), ms & 0xffff);
 }
 
 void set_entity_url(saga& plan, std::string url, const std::string& below) {

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 #include <cctype>
-#include <cstdio>
+#include <format>
 
 namespace troupe {
 namespace {
@@ -118,9 +118,7 @@ std::string random_instance_name() {
 
 std::string random_mac() {
   auto n = random_number();
-  char out[18];
-  std::snprintf(out, sizeof out, "00:16:3e:%02x:%02x:%02x", n & 255, n >> 8 & 255, n >> 16 & 255);
-  return out;
+  return std::format("00:16:3e:{:02x}:{:02x}:{:02x}", n & 255, n >> 8 & 255, n >> 16 & 255);
 }
 
 bool is_mac(std::string_view value) {

@@ -217,7 +217,7 @@ bool resource_change::sets(std::string_view field) const {
   if (!is(change_verb::PATCH)) return true;
   if (!request->hasGiven()) return body.has(find_field(body.getSchema(), field)->field, capnp::HasMode::NON_DEFAULT);
   auto given = to_vector(request->getGiven());
-  return std::ranges::find(given, field) != given.end();
+  return std::ranges::contains(given, field);
 }
 
 config_map resource_change::given_config() const {

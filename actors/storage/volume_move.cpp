@@ -124,7 +124,7 @@ outcome<void> take_users_along(saga& plan, const snapshot& records, const volume
     plan.after.push_back({"instance.follow", {{"project", project}, {"name", name}}});
   also_admit(plan, [move, running](const snapshot& now) -> outcome<batch> {
     for (auto& user : running_users(now, move.from))
-      if (std::ranges::find(running, user) == running.end())
+      if (!std::ranges::contains(running, user))
         return fail(fault::busy, "An instance that uses the storage volume has started meanwhile; try again");
     return rewrite_users(now, move);
   });

@@ -105,7 +105,7 @@ bool has_snapshot(const std::vector<volume_snapshot>& all, const volume_snapshot
   auto identity = [](const volume_snapshot& each) {
     return each.read([](auto s) { return std::pair{text(s.getName()), s.getCreatedAt()}; });
   };
-  return std::ranges::find(all, identity(one), identity) != all.end();
+  return std::ranges::contains(all, identity(one), identity);
 }
 
 } // namespace

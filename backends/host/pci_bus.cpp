@@ -6,6 +6,7 @@
 #include "runtime/base/text.hpp"
 
 #include <filesystem>
+#include <format>
 
 namespace troupe {
 namespace {
@@ -54,9 +55,7 @@ std::optional<std::string> pci_address(std::string_view text) {
   auto bus = parse_number<uint8_t>(parts[1], 16), slot = parse_number<uint8_t>(last[0], 16),
        function = parse_number<uint8_t>(last[1]);
   if (!domain || !bus || !slot || *slot > 0x1f || !function || *function > 7) return std::nullopt;
-  char out[32];
-  std::snprintf(out, sizeof out, "%04x:%02x:%02x.%x", *domain, *bus, *slot, *function);
-  return out;
+  return std::format("{:04x}:{:02x}:{:02x}.{:x}", *domain, *bus, *slot, *function);
 }
 
 outcome<pci_device> pci_bus::find(const std::string& address) const {

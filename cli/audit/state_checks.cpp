@@ -1,7 +1,7 @@
 #include "cli/audit/audit.hpp"
 
-#include <cstdio>
 #include <filesystem>
+#include <format>
 #include <sys/stat.h>
 
 namespace troupe::audit {
@@ -15,11 +15,7 @@ int mode_of(const std::string& path) {
   return ::lstat(path.c_str(), &found) == 0 ? static_cast<int>(found.st_mode & 07777) : -1;
 }
 
-std::string octal(int mode) {
-  char text[16];
-  std::snprintf(text, sizeof text, "%04o", static_cast<unsigned>(mode));
-  return text;
-}
+std::string octal(int mode) { return std::format("{:04o}", mode); }
 
 void look_at(std::vector<finding>& out, const std::string& path, mode_t forbidden) {
   auto mode = mode_of(path);

@@ -3,6 +3,7 @@
 #include "cli/base/quiet.hpp"
 
 #include <cstdio>
+#include <format>
 #include <iostream>
 #include <sys/ioctl.h>
 #include <unistd.h>
@@ -76,9 +77,7 @@ std::string human_size(uint64_t bytes) {
   double amount = static_cast<double>(bytes);
   size_t unit = 0;
   while (amount >= 1024 && unit + 1 < std::size(units)) amount /= 1024, ++unit;
-  char text[32];
-  std::snprintf(text, sizeof text, unit ? "%.1f %s" : "%.0f %s", amount, units[unit]);
-  return text;
+  return std::format("{:.{}f} {}", amount, unit ? 1 : 0, units[unit]);
 }
 
 } // namespace troupe

@@ -4,6 +4,7 @@
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
+#include <format>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -107,11 +108,8 @@ outcome<void> send_file(const place& at, const std::string& path, const char* ty
   post.headers = {{"X-LXD-type", type}, {"Content-Type", "application/octet-stream"}};
   if (rights.uid) post.headers.emplace_back("X-LXD-uid", std::to_string(*rights.uid));
   if (rights.gid) post.headers.emplace_back("X-LXD-gid", std::to_string(*rights.gid));
-  if (rights.mode) {
-    char octal[16]; // with a 0 first, or the server reads it as decimal
-    std::snprintf(octal, sizeof octal, "0%lo", static_cast<unsigned long>(*rights.mode) & 07777);
-    post.headers.emplace_back("X-LXD-mode", octal);
-  }
+  // With a 0 first, or the server reads it as decimal.
+  if (rights.mode) post.headers.emplace_back("X-LXD-mode", std::format("0{:o}", *rights.mode & 07777));
   if (!rights.modified.empty()) post.headers.emplace_back("X-LXD-modify-perm", joined(rights.modified, ","));
   post.body = std::move(content);
   post.progress = progress;

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <clocale>
-#include <cstdio>
 #include <cwchar>
+#include <format>
 #include <sstream>
 
 namespace troupe {
@@ -84,9 +84,7 @@ std::string escaped(std::string_view text) {
       out += before.substr(0, before.size() - text.size());
       continue;
     }
-    char written[8];
-    std::snprintf(written, sizeof written, "\\u%04x", static_cast<unsigned>(code));
-    out += written;
+    out += std::format("\\u{:04x}", static_cast<unsigned>(code));
   }
   return out;
 }

@@ -164,7 +164,7 @@ private:
 bool is_named(const json& image, const std::string& name, std::string_view architecture) {
   auto names = stream_aliases(image, architecture);
   for (auto& alias : image["aliases"]) names.push_back(word(alias, "name") + "/" + word(image, "architecture"));
-  return std::ranges::find(names, name) != names.end();
+  return std::ranges::contains(names, name);
 }
 
 /// Several products may have one alias, and then the newest has it.

@@ -4,7 +4,7 @@
 #include "cli/web/listener.hpp"
 
 #include <cerrno>
-#include <cstdio>
+#include <format>
 #include <fstream>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -28,9 +28,7 @@ outcome<loopback_port> listen_at_both(const std::string& port) {
 
 /// As /proc/net/tcp writes it.
 std::string in_hexadecimal(const sockaddr_in& address) {
-  char text[sizeof "0100007F:1F90"];
-  std::snprintf(text, sizeof text, "%08X:%04X", address.sin_addr.s_addr, ntohs(address.sin_port));
-  return text;
+  return std::format("{:08X}:{:04X}", address.sin_addr.s_addr, ntohs(address.sin_port));
 }
 
 } // namespace

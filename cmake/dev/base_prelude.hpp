@@ -7,6 +7,7 @@
 #include <capnp/capability.h>
 #include <capnp/dynamic.h>
 #include <deque>
+#include <format>
 #include <fstream>
 #include <future>
 #include <kj/async-io.h>
@@ -94,6 +95,7 @@ inline outcome<void> containers(std::string text, std::string_view view, const s
   list.insert(list.end(), list.begin(), list.end());
   std::ranges::sort(list);
   std::sort(list.begin(), std::ranges::find(list, text));
+  text = std::format("{}{}", text, 0);
   TRY(call());
   return fail(fault::internal, std::filesystem::path{text}.string());
 }

@@ -25,7 +25,7 @@ static_assert(sizeof(frame_head) == 12);
 void member_links::send(member_id via, const link_message& what) {
   if (!*running_ || !client_.way_to(via)) return;
   auto& to = peers_[via];
-  if (auto on = to.sends_on.lock(); std::ranges::find(links_, on) != links_.end()) return write(on, what);
+  if (auto on = to.sends_on.lock(); std::ranges::contains(links_, on)) return write(on, what);
   if (!to.dialing && clock::now() - to.dialed_at < redial_pause) return;
   if (to.waiting.size() == waiting_messages) to.waiting.pop_front();
   to.waiting.push_back(what);

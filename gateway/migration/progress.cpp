@@ -2,6 +2,8 @@
 
 #include "actors/operations/operations.hpp"
 
+#include <format>
+
 namespace troupe {
 namespace {
 
@@ -16,9 +18,7 @@ std::string amount(double bytes) {
   static constexpr const char* units[] = {"B", "kB", "MB", "GB", "TB"};
   size_t unit = 0;
   for (; bytes >= 1000 && unit + 1 < std::size(units); ++unit) bytes /= 1000;
-  char out[32];
-  std::snprintf(out, sizeof out, "%.2f%s", bytes, units[unit]);
-  return out;
+  return std::format("{:.2f}{}", bytes, units[unit]);
 }
 
 } // namespace

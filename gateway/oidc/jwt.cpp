@@ -162,10 +162,6 @@ std::optional<double> time_in(const json& claims, const char* name) {
   return at->get<double>();
 }
 
-bool contains(const auto& list, std::string_view one) {
-  return std::find(std::begin(list), std::end(list), one) != std::end(list);
-}
-
 bool names(const json& audience, const std::string& wanted) {
   if (audience.is_string()) return audience.get_ref<const std::string&>() == wanted;
   return audience.is_array() &&
@@ -210,7 +206,8 @@ outcome<signed_token> parse_token(std::string_view text) {
   out.key_id = text_member(header, "kid");
   out.signed_part = text.substr(0, last);
   if (!find_algorithm(out.algorithm)) return refuse("The token's algorithm is not allowed");
-  if (!contains(token_types, lower(text_member(header, "typ")))) return refuse("The token has the wrong type");
+  if (!std::ranges::contains(token_types, lower(text_member(header, "typ"))))
+    return refuse("The token has the wrong type");
   return out;
 }
 
@@ -242,7 +239,8 @@ outcome<void> check_claims(const json& claims, const expected_claims& expected) 
   bool issued_to_us = false;
   for (auto* name : {"azp", "client_id"}) {
     if (!claims.contains(name)) continue;
-    if (!contains(expected.clients, text_member(claims, name))) return refuse("The token was issued to another client");
+    if (!std::ranges::contains(expected.clients, text_member(claims, name)))
+      return refuse("The token was issued to another client");
     issued_to_us = true;
   }
   auto audience = claims.find("aud");

@@ -10,6 +10,7 @@
 #include <chrono>
 #include <ctime>
 #include <fcntl.h>
+#include <format>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 
@@ -41,11 +42,9 @@ std::string go_time(int64_t seconds) {
 }
 
 void add_headers(http_response& out, const file_info& info) {
-  char mode[8];
-  std::snprintf(mode, sizeof mode, "%04o", info.mode & 07777);
   out.headers.emplace_back("X-LXD-uid", std::to_string(info.uid));
   out.headers.emplace_back("X-LXD-gid", std::to_string(info.gid));
-  out.headers.emplace_back("X-LXD-mode", mode);
+  out.headers.emplace_back("X-LXD-mode", std::format("{:04o}", info.mode & 07777));
   out.headers.emplace_back("X-LXD-type", info.type == 'd' ? "directory" : info.type == 'l' ? "symlink" : "file");
   out.headers.emplace_back("X-LXD-modified", go_time(info.modified));
 }

@@ -2,6 +2,7 @@
 
 #include <cmath>
 #include <cstdio>
+#include <format>
 #include <iterator>
 
 namespace troupe {
@@ -120,10 +121,8 @@ void append_labels(std::string& out, metric_labels labels) {
 }
 
 void append_number(std::string& out, double value) {
-  char text[32];
   bool whole = value == std::floor(value) && std::abs(value) < 9.1e15;
-  std::snprintf(text, sizeof text, whole ? "%.0f" : "%.9g", value);
-  out += text;
+  out += whole ? std::format("{:.0f}", value) : std::format("{:.9g}", value);
 }
 
 } // namespace

@@ -10,7 +10,7 @@
 #include "runtime/base/text.hpp"
 
 #include <algorithm>
-#include <cstdio>
+#include <format>
 
 namespace troupe {
 namespace {
@@ -60,9 +60,7 @@ uint64_t stable_hash(std::string_view text) {
 
 std::string derived_hwaddr(const bridge_plan& plan) {
   auto hash = static_cast<unsigned>(stable_hash(plan.name + "\n" + plan.ipv4 + "\n" + plan.ipv6));
-  char text[18];
-  std::snprintf(text, sizeof text, "00:16:3e:%02x:%02x:%02x", hash >> 16 & 0xff, hash >> 8 & 0xff, hash & 0xff);
-  return text;
+  return std::format("00:16:3e:{:02x}:{:02x}:{:02x}", hash >> 16 & 0xff, hash >> 8 & 0xff, hash & 0xff);
 }
 
 outcome<std::string> planned_address(const family_keys& keys, const config_map& config) {

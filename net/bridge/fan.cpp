@@ -5,6 +5,7 @@
 #include "net/names.hpp"
 #include "net/routes.hpp"
 
+#include <format>
 #include <linux/neighbour.h>
 #include <netlink/route/route.h>
 
@@ -29,9 +30,7 @@ outcome<std::string> host_address_in(nl_sock* socket, const cidr& subnet) {
 
 // Each member can compute it, so the overlay needs no ARP.
 std::string fan_hwaddr(const cidr& gateway) {
-  char text[18];
-  std::snprintf(text, sizeof text, "02:66:%02x:%02x:%02x:01", gateway.bytes[0], gateway.bytes[1], gateway.bytes[2]);
-  return text;
+  return std::format("02:66:{:02x}:{:02x}:{:02x}:01", gateway.bytes[0], gateway.bytes[1], gateway.bytes[2]);
 }
 
 // The entries that lead from the peer's gateway address to its MAC address, and from that to its underlay address.

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <bit>
 #include <cstdint>
 #include <string_view>
 
@@ -15,7 +16,7 @@ inline uint64_t little_endian(std::string_view bytes, size_t offset, size_t size
 }
 
 inline uint64_t big_endian(std::string_view bytes, size_t offset, size_t size) {
-  return __builtin_bswap64(little_endian(bytes, offset, size)) >> (64 - 8 * size);
+  return std::byteswap(little_endian(bytes, offset, size)) >> (64 - 8 * size);
 }
 
 } // namespace troupe

@@ -70,7 +70,7 @@ squashfs_blocks::block squashfs_blocks::read_fragment(uint64_t start, uint32_t s
 }
 
 bool squashfs_blocks::has_fragment(uint64_t start) const {
-  return std::ranges::find(fragments_, start, &std::pair<uint64_t, block>::first) != fragments_.end();
+  return std::ranges::contains(fragments_, start, &std::pair<uint64_t, block>::first);
 }
 
 int read_squashfs(const archive_file& file, uint64_t offset, char* out, size_t size) {

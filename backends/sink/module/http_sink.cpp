@@ -20,10 +20,7 @@ constexpr long busy[] = {408, 425, 429, 503}; // about now, whatever is sent
 constexpr long gone = 410;
 constexpr curl_off_t pause_seconds_max = 24L * 60 * 60; // who errs there is asked again one day
 
-bool is_among(std::span<const long> list, long status) {
-  return std::find(list.begin(), list.end(), status) != list.end();
-}
-bool refuses_event(long status) { return status >= 400 && status < 500 && !is_among(passing, status); }
+bool refuses_event(long status) { return status >= 400 && status < 500 && !std::ranges::contains(passing, status); }
 
 } // namespace
 
@@ -82,10 +79,10 @@ sink_progress http_sink::post(const request& what) {
             true};
   auto why = "The " + receiver_ + " answered with status " + std::to_string(status);
   if (!received_.empty()) why += ": " + received_.substr(0, answer_bytes_shown);
-  sink_progress out{0, error{fault::backend_failed, why}, refuses_event(status), !is_among(busy, status),
+  sink_progress out{0, error{fault::backend_failed, why}, refuses_event(status), !std::ranges::contains(busy, status),
                     status == gone};
   curl_off_t pause = 0; // of a date, too
-  if (is_among(busy, status)) curl_easy_getinfo(curl_, CURLINFO_RETRY_AFTER, &pause);
+  if (std::ranges::contains(busy, status)) curl_easy_getinfo(curl_, CURLINFO_RETRY_AFTER, &pause);
   out.pause = std::chrono::seconds{std::clamp<curl_off_t>(pause, 0, pause_seconds_max)};
   return out;
 }
