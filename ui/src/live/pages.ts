@@ -9,7 +9,7 @@ export async function readPages<T>(
   position: (item: T) => string,
 ): Promise<T[]> {
   const all: T[] = [];
-  for (let after = ""; ; ) {
+  for (let after = ""; ;) {
     const page = await read(withQuery(url, { limit: pageSize, after }));
     // A server without pages answers with the whole list.
     if (page.length > pageSize || page.some((item) => position(item) <= after)) return page;

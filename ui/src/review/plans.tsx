@@ -17,7 +17,7 @@ const replannedMax = 10; // jobs; the plans of so many are made anew whenever an
 export function usePlans(jobs: Job[] | undefined): { plans?: Plans; fresh: boolean } {
   const key = jobs && JSON.stringify(jobs);
   const newest = useRef(key);
-  const last = useRef<Plans>();
+  const last = useRef<Plans | undefined>(undefined);
   newest.current = key;
   const query = useQuery(key, () => {
     const plan = (change: Change) => planOf(change, () => newest.current === key);

@@ -41,7 +41,7 @@ const wholeMax = 100; // rows; of more, only those near the screen are made
 const chunk = 10; // rows by which that stretch moves
 
 /** The rows that are on the screen, and some before and after them. */
-function useStretch(body: RefObject<HTMLElement>, count: number, long: boolean): [number, number] {
+function useStretch(body: RefObject<HTMLElement | null>, count: number, long: boolean): [number, number] {
   const first = useSignal(0);
   useLayoutEffect(() => {
     if (!long) return; // measuring forces a layout of the page
@@ -132,7 +132,7 @@ function Row<T>({ row, at, table }: { row: T; at: number; table: Props<T> }) {
 
 function Spacer({ rows }: { rows: number }) {
   // biome-ignore lint/a11y/noAriaHiddenOnFocusable: a row takes no focus
-  return rows > 0 ? <tr aria-hidden="true" style={{ height: rows * rowHeight }} /> : null;
+  return rows > 0 ? <tr aria-hidden="true" style={{ height: `${rows * rowHeight}px` }} /> : null;
 }
 
 export function Table<T>(props: Props<T>) {

@@ -14,7 +14,7 @@ interface Props {
   /** What the browser keeps for itself, or a telephone does not have. */
   keys: Action[];
   /** Gets the element that the terminal or the display draws in. */
-  surface: RefObject<HTMLDivElement>;
+  surface: RefObject<HTMLDivElement | null>;
   children: ComponentChildren;
 }
 

@@ -60,7 +60,7 @@ function NodeView({ node, onResize }: { node: TreeNode; onResize: (resize: Resiz
   return page ? <a {...common} href={href(page.parts, page.project)} /> : <div {...common} />;
 }
 
-function useWidth(element: RefObject<HTMLElement>): number {
+function useWidth(element: RefObject<HTMLElement | null>): number {
   const width = useSignal(0);
   useLayoutEffect(() => {
     const measure = () => {
