@@ -4,23 +4,10 @@
 //   {"account": "a", "claims": {...}}  what it says of somebody
 //   {"sign": {...}, "alg": "none"}     a token with these claims, by the present key (or by none)
 import https from 'node:https'
-import { register } from 'node:module'
 import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
-import { generateKeyPairSync, randomUUID, sign, webcrypto } from 'node:crypto'
-
-// Debian 12 has Node.js 18, and the provider is written for later ones.
-globalThis.crypto ??= webcrypto
-globalThis.CustomEvent ??= class extends Event {}
-URL.parse ??= (url, base) => {
-  try {
-    return new URL(url, base)
-  } catch {
-    return null
-  }
-}
-register('./with_hash.mjs', import.meta.url)
-const { default: Provider } = await import('oidc-provider')
+import { generateKeyPairSync, randomUUID, sign } from 'node:crypto'
+import Provider from 'oidc-provider'
 
 const [certificate, key, redirect] = process.argv.slice(2)
 const audience = 'https://troupe.test'
