@@ -31,5 +31,5 @@ target_link_libraries(troupe-migrate PRIVATE troupe_flags CLI11::CLI11 $<TARGET_
   $<TARGET_FILE:troupe_messages> ${static_libraries} ${archive_static} ${expat_static} ${migrate_libraries})
 troupe_compile_fast(troupe-migrate)
 troupe_prelude(troupe-migrate base)
-target_link_options(troupe-migrate PRIVATE -static -Wl,--gc-sections)
+troupe_link_statically(troupe-migrate)
 troupe_without_sanitizer(troupe-migrate)

@@ -72,6 +72,15 @@ function(troupe_compile_fast target)
   target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1> $<$<CXX_COMPILER_ID:GNU>:-Wno-array-bounds -Wno-stringop-overflow>)
 endfunction()
 
+# A libstdc++.a that was built for a glibc before 2.34, as conda-forge's is, has only weak references to the functions of
+# threads. The linker would leave them out, and the program would call a null pointer.
+function(troupe_link_statically target)
+  set(functions cond_broadcast cond_destroy cond_signal cond_wait create detach getspecific join key_create key_delete
+    mutex_lock mutex_unlock once rwlock_rdlock rwlock_unlock rwlock_wrlock setspecific)
+  list(TRANSFORM functions PREPEND -Wl,-u,pthread_)
+  target_link_options(${target} PRIVATE -static -Wl,--gc-sections,-u,sched_yield ${functions})
+endfunction()
+
 # For a program that is confined or static, which a sanitizer's runtime cannot be. A sanitized build copies it from the
 # development build, where the target `helpers` builds all such programs.
 add_custom_target(helpers ALL)

@@ -161,12 +161,13 @@ add_executable(bus_load e2e/bus_load.cpp)
 target_link_libraries(bus_load PRIVATE troupe_client)
 foreach(program unix_talk isolation_probe) # run inside guests; without troupe_flags, so without sanitizers
   add_executable(${program} e2e/${program}.cpp)
-  target_link_options(${program} PRIVATE -static)
+  troupe_link_statically(${program})
 endforeach()
 file(GLOB sources CONFIGURE_DEPENDS explorer/guest/*.cpp)
 add_executable(explorer_guest ${sources})
 target_include_directories(explorer_guest PRIVATE ${CMAKE_SOURCE_DIR})
-target_link_options(explorer_guest PRIVATE -static -s -Wl,--gc-sections) # it is in every copy that the explorer makes
+troupe_link_statically(explorer_guest)
+target_link_options(explorer_guest PRIVATE -s) # it is in every copy that the explorer makes
 add_executable(bench_bus bench/bus_bench.cpp)
 target_link_libraries(bench_bus PRIVATE troupe_client)
 add_executable(bench_subscribers bench/subscribers_bench.cpp)
