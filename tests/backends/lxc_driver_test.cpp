@@ -349,7 +349,6 @@ TEST_CASE("a reboot from inside is awaited and keeps the monitor", "[lxc]") {
 TEST_CASE("containers outlive the helper and its daemon", "[lxc]") {
   lxc_world world{"outlive"};
   auto run = boot(world, world.plan());
-  auto helper = lxc::read_status(run.monitor, "PPid");
   world.driver = world.make(); // the old driver and its helper are gone
   auto found = world.driver->find("c1");
   REQUIRE((found && *found));

@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include <fcntl.h>
 #include <filesystem>
+#include <ranges>
 #include <set>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -83,9 +84,8 @@ std::string cgroup_tree::path(const std::string& key, std::string_view controlle
 }
 
 std::vector<std::string> cgroup_tree::folders(const std::string& key) const {
-  std::vector<std::string> out;
-  for (const auto& h : hierarchies_) out.push_back(h.directory + "/" + payload_cgroup(prefix_, key));
-  return out;
+  auto folder = [&](const cgroup_place& h) { return h.directory + "/" + payload_cgroup(prefix_, key); };
+  return hierarchies_ | std::views::transform(folder) | std::ranges::to<std::vector>();
 }
 
 std::optional<std::string> cgroup_tree::read(const std::string& key, std::string_view controller,
