@@ -36,8 +36,8 @@ outcome<void> record_listing(batch& into, const api_session& session, const chan
   if (last.listings.contains(last.document) && !last.document.ends_with('/'))
     record.earlier[last.document] = last.declared;
   record.earlier.erase(all.document);
-  if (const auto& image = value_at(*one.observed, {"config", "volatile.base_image"});
-      image.is_string() && !one.source.is_null()) {
+  const field_path image_path{"config", "volatile.base_image"};
+  if (const auto& image = value_at(*one.observed, image_path); image.is_string() && !one.source.is_null()) {
     record.source = one.source;
     record.base_image = image;
   }

@@ -54,8 +54,8 @@ bool is_service(const field_values& declared, const field_values& live) {
 /// Whether an application reads the changed field only when it starts.
 bool is_read_at_start(const field_change& one, const field_values& live) {
   if (one.path[0] != "devices") return one.path[0] == "config" && may_need_restart(one);
-  const auto& type =
-      one.path.back() == "type" && one.before.is_null() ? one.after : value_at(live, {"devices", one.path[1], "type"});
+  const field_path type_path{"devices", one.path[1], "type"};
+  const auto& type = one.path.back() == "type" && one.before.is_null() ? one.after : value_at(live, type_path);
   return type == "disk" || type == "nic";
 }
 
@@ -393,7 +393,8 @@ private:
 field_changes changes_to_reapply(const applied_record& last, const nlohmann::json& live) {
   const auto& fields = std::ranges::find(document_lists(), last.of.type, &document_list::type)->fields;
   auto out = changes_of_entry({last.of, fields, last.declared}, &last, fields_of(live, fields));
-  if (const auto& state = value_at(last.declared, {"state"}); !state.is_null() && !has_declared_state(live, state))
+  const field_path state_path{"state"};
+  if (const auto& state = value_at(last.declared, state_path); !state.is_null() && !has_declared_state(live, state))
     out.push_back({{"state"}, power_state_of(live), state});
   return out;
 }

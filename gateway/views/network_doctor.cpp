@@ -40,8 +40,8 @@ outcome<network_setup> setup_here(const services& with, const network_id& id) {
 
 void add_listener_findings(network_findings& to, const services& with, const network_setup& setup) {
   auto found = diagnose_listeners(with.db.read(), setup);
-  add_findings(to, url_of_in("networks", setup.network.project, setup.network.name),
-               found ? *found : finding_list{{"forward", finding::error, found.error().message}});
+  if (!found) found = finding_list{{"forward", finding::error, found.error().message}};
+  add_findings(to, url_of_in("networks", setup.network.project, setup.network.name), *found);
 }
 
 // The checks of the host send probes, and name its interfaces, firewalls and members.

@@ -276,8 +276,8 @@ outcome<std::vector<osd_pool_facts>> ceph_admin::pools() {
 outcome<names> ceph_admin::rbd_images(const std::string&) { return names{}; }
 outcome<ceph_health> ceph_admin::health() {
   return ask_monitors("").map([] {
-    return sim::is_full ? ceph_health{"HEALTH_ERR", {{"OSD_FULL", "1 full osd(s)", true}}}
-                        : ceph_health{"HEALTH_OK", {}};
+    if (sim::is_full) return ceph_health{"HEALTH_ERR", {{"OSD_FULL", "1 full osd(s)", true}}};
+    return ceph_health{"HEALTH_OK", {}};
   });
 }
 

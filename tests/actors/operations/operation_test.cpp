@@ -39,7 +39,8 @@ TEST_CASE("A saga is judged again only if that can help") {
   int judged = 0;
   auto what = s.make({});
   what.admit = [&judged](const snapshot&) { // the first one has seen something that is not there any more
-    return ++judged == 1 ? batch{{{table::config, "seen", "by the judgement"}}} : batch{};
+    if (++judged > 1) return batch{};
+    return batch{{{table::config, "seen", "by the judgement"}}};
   };
   SECTION("what the judgement saw has changed") {
     CHECK(s.begin(what));
