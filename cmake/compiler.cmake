@@ -28,7 +28,7 @@ foreach(function COND_CLOCKWAIT MUTEX_CLOCKLOCK RWLOCK_CLOCKLOCK)
   add_compile_definitions(_GLIBCXX_USE_PTHREAD_${function}=1)
 endforeach()
 
-# packaging/build copies this file into the packages.
+# packaging/build copies this file, and the libgcc beside it, into the packages.
 execute_process(COMMAND ${gcc} -print-file-name=libstdc++.so OUTPUT_VARIABLE libstdcxx OUTPUT_STRIP_TRAILING_WHITESPACE
   COMMAND_ERROR_IS_FATAL ANY)
 file(REAL_PATH ${libstdcxx} libstdcxx)

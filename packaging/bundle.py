@@ -11,9 +11,10 @@ import subprocess
 import sys
 
 # These are the same everywhere, or the host's libraries that Troupe loads need the host's version of them.
-OF_THE_HOST = re.compile(r"ld-linux.*|lib(c|m|dl|rt|pthread|gcc_s|ssl|crypto|curl|lxc|seccomp|cap|z)\.so\..*")
-NEWEST = {"GLIBC": (2, 34), "GCC": (11, 0)}
-LIBSTDCXX = "libstdc++.so.6"  # the compiler's, which is newer than Debian's
+OF_THE_HOST = re.compile(r"ld-linux.*|lib(c|m|dl|rt|pthread|ssl|crypto|curl|lxc|seccomp|cap|z)\.so\..*")
+NEWEST_GLIBC = (2, 34)
+# These come from the compiler, which is newer than Debian's. The values are Debian's packages of the same licence.
+OF_THE_COMPILER = {"libstdc++.so.6": "libstdc++6", "libgcc_s.so.1": "libgcc-s1"}
 
 
 def output(*command: object) -> str:
@@ -30,15 +31,15 @@ def symbols_of_version(file: pathlib.Path, version: str) -> list[str]:
 
 
 def too_new(file: pathlib.Path) -> list[str]:
-    versions = re.findall(rf"Name: (({'|'.join(NEWEST)})_(\S+))", output("readelf", "-V", file).partition("Version needs section")[2])
-    return [f"{file.name} needs {version} {' '.join(symbols_of_version(file, version))}" for version, library, number in versions
-            if not number[0].isdigit() or tuple(map(int, number.split("."))) > NEWEST[library]]
+    versions = re.findall(r"Name: (GLIBC_(\S+))", output("readelf", "-V", file).partition("Version needs section")[2])
+    return [f"{file.name} needs {version} {' '.join(symbols_of_version(file, version))}" for version, number in versions
+            if not number[0].isdigit() or tuple(map(int, number.split("."))) > NEWEST_GLIBC]
 
 
 def copy_library(name: str, options: argparse.Namespace, to: pathlib.Path) -> pathlib.Path:
     to.mkdir(parents=True, exist_ok=True)
-    if name == LIBSTDCXX:
-        output(f"{options.triplet}-strip", "--strip-unneeded", "-o", to / name, options.libstdcxx)
+    if name in OF_THE_COMPILER:
+        output(f"{options.triplet}-strip", "--strip-unneeded", "-o", to / name, options.libstdcxx.with_name(name))
         (to / name).chmod(0o644)
         return to / name
     source = next(path for lib in ("usr/lib", "lib") if (path := options.sysroot / lib / options.triplet / name).exists())
@@ -49,7 +50,7 @@ def write_notices(libraries: list[str], libstdcxx: pathlib.Path, doc: pathlib.Pa
     """From the build host's packages, which a cross build's sysroot has in the same versions."""
     packages = sorted({output("dpkg-query", "-S", f"*-linux-gnu/{name}").split(":")[0] for name in libraries})
     doc.mkdir(parents=True)
-    versions = [f"{libstdcxx.name} (source: GCC, https://gcc.gnu.org)\n" if package == "libstdc++6" else
+    versions = [f"{package} of the GCC that has {libstdcxx.name} (source: https://gcc.gnu.org)\n" if package in OF_THE_COMPILER.values() else
                 output("dpkg-query", "-W", "-f", "${Package} ${Version} (Debian source: ${source:Package})\n", package) for package in packages]
     (doc / "versions").write_text("".join(versions))
     for package in packages:
@@ -65,7 +66,7 @@ def main() -> int:
     parser.add_argument("triplet")
     parser.add_argument("libstdcxx", type=pathlib.Path, help="the C++ library that the programs were linked with")
     parser.add_argument("--sysroot", type=pathlib.Path, default="/")
-    parser.add_argument("--portable", action="store_true", help="fail if a program needs more than glibc 2.34 and GCC 11's libgcc")
+    parser.add_argument("--portable", action="store_true", help="fail if a program needs more than glibc 2.34")
     options = parser.parse_args()
     directory = f"usr/lib/{options.root.name}/lib"
     files = [file for file in options.root.rglob("*") if file.is_file() and not file.is_symlink() and needed(file)]
