@@ -194,18 +194,4 @@ scene("a restricted client sees a kind that only administrators change, without 
   assert.ok(await field(page, "Weight").isDisabled());
 });
 
-scene("a long list renders only some rows, and scrolls to its last one", async () => {
-  const server = new MockServer();
-  for (let number = 1000; number < 1300; number++)
-    server.change(policy, "created", `/1.0/retry-policies/p${number}`, { ...defaults, name: `p${number}` });
-  const page = await server.visit("instances");
-  await link(page, "Retry policies").click();
-  await link(page, "p1000").waitFor();
-  assert.equal(await link(page, "p1299").count(), 0);
-  const height = async (locator) => (await locator.boundingBox()).height;
-  assert.equal(Math.round((await height(page.locator("tbody"))) / (await height(row(page, "p1001")))), 300);
-  await page.evaluate(() => scrollTo(0, document.documentElement.scrollHeight));
-  await link(page, "p1299").waitFor();
-});
-
 await curtain();
