@@ -1,7 +1,7 @@
 // The page's logic, without a browser. A property that fails prints its seed; TROUPE_SEED=NUMBER repeats it.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { sources } from "./sources.mjs";
 import { curtain, scene } from "./stage.mjs";
 
@@ -20,19 +20,22 @@ const ui = await sources(
 if (process.env.TROUPE_SEED) fc.configureGlobal({ seed: Number(process.env.TROUPE_SEED) });
 
 const anyText = fc.oneof(
-  fc.fullUnicodeString(),
-  fc.stringOf(fc.constantFrom(..."'\"\\$`!*?~#&|;<>(){}%/: \n\ta0")),
+  fc.string({ unit: "binary" }),
+  fc.string({ unit: fc.constantFrom(..."'\"\\$`!*?~#&|;<>(){}%/: \n\ta0") }),
   fc.constantFrom("true", "0755", "null", "constructor"),
 );
 const keys = fc.constantFrom("a", "b", "c", "limits.cpu", "constructor");
 const config = fc.dictionary(keys, anyText, { noNullPrototype: true });
-const thing = fc.record({
-  description: anyText,
-  ephemeral: fc.boolean(),
-  profiles: fc.array(anyText),
-  config,
-  devices: fc.dictionary(keys, config, { noNullPrototype: true }),
-});
+const thing = fc.record(
+  {
+    description: anyText,
+    ephemeral: fc.boolean(),
+    profiles: fc.array(anyText),
+    config,
+    devices: fc.dictionary(keys, config, { noNullPrototype: true }),
+  },
+  { noNullPrototype: true },
+);
 
 scene("a shell reads each word of a command as it was meant", () =>
   fc.assert(

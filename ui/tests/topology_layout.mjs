@@ -1,6 +1,6 @@
 // The contents and the layout of the topology diagram, without a browser. TROUPE_SEED=NUMBER repeats a failure.
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { sources } from "./sources.mjs";
 import { curtain, scene } from "./stage.mjs";
 
@@ -17,7 +17,7 @@ const network = fc.record({
 const nic = fc.record({ type: fc.constant("nic"), network: name, parent: name }, { requiredKeys: ["type"] });
 const devices = fc.dictionary(fc.constantFrom("eth0", "eth1"), nic);
 const peer = fc.record({
-  name: fc.hexaString(),
+  name: fc.string({ unit: fc.constantFrom(..."0123456789abcdef") }),
   target_project: fc.constantFrom("own", "other"),
   target_network: name,
   status: fc.constantFrom("Created", "Pending"),
