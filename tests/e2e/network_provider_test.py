@@ -68,8 +68,9 @@ class NamedTargets(NetworkTest):
         web = self.enterContext(Guest(self.daemon, "web"))
         self.create("forward", names=[self.bridge, LISTEN], settings=[f"target_address={web.name}"])
         self.await_target(web.address)
-        for last, is_running in ((60, True), (61, False)):
-            second = f"{self.subnet}.{last}"
+        leased = {one["address"] for one in self.daemon.get(f"/1.0/networks/{self.bridge}/leases")}
+        free = [address for last in range(60, 70) if (address := f"{self.subnet}.{last}") not in leased]
+        for second, is_running in ((free[0], True), (free[1], False)):
             self.daemon.troupe("config", "device", "add", web.name, "db", "nic", f"network={self.bridge}", "name=eth1", f"ipv4.address={second}")
             eventually(lambda: second in self.static_leases(), "its entry")
             self.assertEqual(self.target(), web.address)
