@@ -57,7 +57,7 @@ class PackageTest(unittest.TestCase):
     def setUpClass(cls):
         if "TROUPE_SANITIZE:STRING=\n" not in (BIN.parent / "CMakeCache.txt").read_text():
             raise unittest.SkipTest("packages are made of a release's programs")
-        cls.outer = Daemon("btrfs", "{size: 6GiB}")
+        cls.outer = Daemon("btrfs", "{size: 8GiB}")  # the inner pool needs 5 GiB beside Debian and the packages
         with closing_on_failure(cls.outer):
             take_debian(cls.outer.start().set_up())
             cls.host = Host(cls.outer, cls.outer.name("host"))
