@@ -84,8 +84,8 @@ std::string cgroup_tree::path(const std::string& key, std::string_view controlle
 }
 
 std::vector<std::string> cgroup_tree::folders(const std::string& key) const {
-  auto folder = [&](const cgroup_place& h) { return h.directory + "/" + payload_cgroup(prefix_, key); };
-  return hierarchies_ | std::views::transform(folder) | std::ranges::to<std::vector>();
+  auto group = [&](const cgroup_place& h) { return h.directory + "/" + payload_cgroup(prefix_, key); };
+  return hierarchies_ | std::views::transform(group) | std::ranges::to<std::vector>();
 }
 
 std::optional<std::string> cgroup_tree::read(const std::string& key, std::string_view controller,
