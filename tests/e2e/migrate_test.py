@@ -410,7 +410,8 @@ class Migrate(DaemonTest):
         printed = self.migrate(device, "--before-final", f"echo unsynced >{mounted}/late").stderr
         (mounted / "thawed").touch()
         self.assertNotIn("could not be traced", printed)
-        self.assertRegex(printed, r"Final pass: sent ([\d.]+ KiB|\d\.\d MiB)")
+        # Less than 32 MiB of `early` can be left for it, if the kernel has written the rest before the first pass.
+        self.assertRegex(printed, r"Final pass: sent ([\d.]+ KiB|[1-3]?\d\.\d MiB)")
         stored = self.daemon.dir / "storage-pools/default/virtual-machines" / self.name / "root.img"
         run("e2fsck", "-fn", stored)
         run("debugfs", "-R", f"dump /early {self.work}/early", stored)
