@@ -26,8 +26,9 @@ set -- "${words[@]}"
 # for whatever was made of the same old one before.
 # It is looked up by the headers' exact bytes, not by the preprocessor's output: g++ recognises a "#pragma once" header
 # by its content, and would read one again whose comment has changed.
+# If ccache cannot tell from the name that the compiler is g++, it also compares the headers' times, and checkouts share nothing.
 for word; do
-  case $word in *.gch) rm -f "$word" && export CCACHE_DEPEND=1 ;; esac
+  case $word in *.gch) rm -f "$word" && export CCACHE_DEPEND=1 CCACHE_COMPILERTYPE=gcc ;; esac
 done
 ccache "$@" || exit
 for word; do
