@@ -79,9 +79,7 @@ struct server_stand_in {
     INFO((started ? "" : started.error().message));
     REQUIRE(started);
     for (const auto& each : fs::directory_iterator{"/proc"}) { // it is nobody's child
-      std::ifstream words{each.path() / "cmdline"};
-      std::string text{std::istreambuf_iterator<char>{words}, {}};
-      if (text.find("me=" + place.string()) == std::string::npos) continue;
+      if (!lxc::read_small(each.path() / "cmdline").contains("me=" + place.string())) continue;
       auto one = std::atoi(each.path().filename().c_str());
       if (lxc::read_status(one, "NSpid").ends_with("\t1")) pid = one; // others are on their way to another program
     }

@@ -201,7 +201,7 @@ class BusInsideTest(DaemonTest):
     # --- beside instances
 
     def test_warnings(self):
-        pids = [int(p.parent.name) for p in pathlib.Path("/proc").glob("[0-9]*/cmdline") if self.is_dnsmasq(p)]
+        pids = [int(p.name) for p in pathlib.Path("/proc").glob("[0-9]*") if self.is_dnsmasq(p / "cmdline")]
         os.kill(pids[0], signal.SIGKILL)
         url = f"/1.0/networks/{self.daemon.bridge}"
         find = lambda: [one for one in self.call("warnings")["items"] if one["entity_url"] == url]

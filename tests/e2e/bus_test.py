@@ -25,10 +25,10 @@ def processes(*words):
     """Pids of processes with exactly this command line, whichever instance they are in."""
     wanted = b"\0".join(w.encode() for w in words) + b"\0"
     found = []
-    for entry in pathlib.Path("/proc").glob("[0-9]*/cmdline"):
+    for entry in pathlib.Path("/proc").glob("[0-9]*"):
         try:
-            if entry.read_bytes() == wanted:
-                found.append(int(entry.parent.name))
+            if (entry / "cmdline").read_bytes() == wanted:
+                found.append(int(entry.name))
         except OSError:
             pass
     return found

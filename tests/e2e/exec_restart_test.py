@@ -43,13 +43,13 @@ class Restarts(DaemonTest):
     @classmethod
     def helpers(cls):
         out = []
-        for entry in pathlib.Path("/proc").glob("[0-9]*/cmdline"):
+        for entry in pathlib.Path("/proc").glob("[0-9]*"):
             try:
-                words = entry.read_bytes().split(b"\0")
+                words = (entry / "cmdline").read_bytes().split(b"\0")
             except OSError:
                 continue
             if words[0].endswith(b"troupe-lxc") and str(cls.daemon.dir).encode() in b" ".join(words):
-                out.append(int(entry.parent.name))
+                out.append(int(entry.name))
         return out
 
     def sockets(self):
