@@ -23,6 +23,7 @@ class StreamsTest(DaemonTest):
     @classmethod
     def prepare(cls):
         cls.folder = pathlib.Path(tempfile.mkdtemp(prefix="images-", dir="/var/tmp"))
+        cls.addClassCleanup(shutil.rmtree, cls.folder)
         cls.authority = Authority(cls.folder)
         cls.process_env = cls.authority.env
         cls.streams = ImageServer(cls.authority)
@@ -38,10 +39,7 @@ class StreamsTest(DaemonTest):
     @classmethod
     def tearDownClass(cls):
         cls.streams.close()
-        try:
-            super().tearDownClass()
-        finally:
-            shutil.rmtree(cls.folder, ignore_errors=True)
+        super().tearDownClass()
 
     def setUp(self):
         super().setUp()
