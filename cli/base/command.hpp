@@ -23,6 +23,7 @@ struct argument {
     words,          // all that follow
     required_words, // at least one
     texts,          // an option that may be given more than once, see invocation::all
+    text_list,      // an option with comma-separated values. If it is repeated, the values add up
     number,         // an option that takes a whole number
     command_line    // another program's command line: all that follows, options too
   };

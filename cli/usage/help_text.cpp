@@ -33,7 +33,7 @@ std::pair<std::string, std::string> option_row(const argument& option) {
   if (takes_value(option)) left += " " + upper(long_name(option).substr(2));
   std::string right = option.help;
   if (*option.fallback) right += std::string{" (default: "} + option.fallback + ")";
-  if (option.what == kind::texts) right += "; may be repeated";
+  if (option.what == kind::texts || option.what == kind::text_list) right += "; may be repeated";
   return {left, right};
 }
 

@@ -128,6 +128,8 @@ private:
     if (takes_value(option) && value.empty()) empty_.emplace_back(&option, 0);
     if (option.what == kind::texts)
       out_.call.lists[name].push_back(value);
+    else if (option.what == kind::text_list && !value.empty() && out_.call.flag(name))
+      out_.call.values[name] += ',' + value;
     else
       out_.call.values[name] = value;
   }

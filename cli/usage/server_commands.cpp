@@ -132,12 +132,13 @@ constexpr argument attach_arguments[] = {{"ID", required_positional, "operation 
 
 constexpr argument monitor_arguments[] = {
     arg::remote,
-    {"--type", text, "only these event types: operation, lifecycle, logging, security (comma-separated)"},
-    {"--filter", text, "only these subjects: PROJECT.KIND.NAME.VERB, with * and > (comma-separated)"},
+    {"--type", text_list, "only these event types: operation, lifecycle, logging, security (comma-separated)"},
+    {"--filter", text_list, "only these subjects: PROJECT.KIND.NAME.VERB, with * and > (comma-separated)"},
     {"--since", text, "first replay the events after this cursor, or from the \"beginning\""},
     {"--snapshot", flag, "first print the existing resources"},
     {"--watch", flag, "print the existing resources, and then each changed one, instead of events"},
-    {"--failover", text, "remotes of other cluster members, at which to continue if one is lost (comma-separated)"},
+    {"--failover", text_list,
+     "remotes of other cluster members, at which to continue if one is lost (comma-separated)"},
     {"-f,--format", text, "json (one object per line) or pretty", "json", "json pretty"},
 };
 
@@ -201,8 +202,8 @@ constexpr argument sink_create_arguments[] = {
     sink,
     {"TYPE", required_positional, "file, webhook, nats, loki, syslog, mail, chat or otlp"},
     {"SETTINGS", words, "KEY=VALUE; KEY=@FILE reads the value from a file"},
-    {"--filter", text, "only these subjects: PROJECT.KIND.NAME.VERB, with * and > (comma-separated)"},
-    {"--type", text,
+    {"--filter", text_list, "only these subjects: PROJECT.KIND.NAME.VERB, with * and > (comma-separated)"},
+    {"--type", text_list,
      "only these event types: lifecycle, operation, security; logging for loki and syslog (comma-separated)"},
     {"--start", text, "first event to send: now, beginning, or after this cursor", "now"},
     {"--description", text, "description"},
@@ -211,8 +212,8 @@ constexpr argument sink_create_arguments[] = {
 constexpr argument sink_set_arguments[] = {
     sink,
     {"SETTINGS", words, "KEY=VALUE; KEY=@FILE reads the value from a file, KEY= removes the key"},
-    {"--filter", text, "only these subjects (comma-separated; \">\": all)"},
-    {"--type", text,
+    {"--filter", text_list, "only these subjects (comma-separated; \">\": all)"},
+    {"--type", text_list,
      "only these event types: lifecycle, operation, security; logging for loki and syslog (comma-separated)"},
     {"--description", text, "description"},
 };

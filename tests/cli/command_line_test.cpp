@@ -33,6 +33,21 @@ TEST_CASE("an unknown word is named, with those that are near", "[cli][usage]") 
   CHECK_THAT(ended.err, has_text(one.said));
 }
 
+TEST_CASE("a repeated option adds to a list of events or members, and replaces any other value", "[cli][usage]") {
+  auto monitor =
+      parse_line({"monitor", "--type", "lifecycle", "--type=operation,security", "--filter", "shop.>", "--filter",
+                  "default.>", "--failover", "m2", "--failover", "m3", "--since", "1", "--since", "2"});
+  CHECK(monitor.problem == "");
+  CHECK(monitor.call.text("--type") == "lifecycle,operation,security");
+  CHECK(monitor.call.text("--filter") == "shop.>,default.>");
+  CHECK(monitor.call.text("--failover") == "m2,m3");
+  CHECK(monitor.call.text("--since") == "2");
+
+  auto sink = parse_line({"sink", "set", "audit", "--filter", "shop.>", "--filter", "default.>"});
+  CHECK(sink.call.text("--filter") == "shop.>,default.>");
+  CHECK(parse_line({"sink", "set", "audit", "--filter", "shop.>", "--filter", ""}).call.text("--filter") == "");
+}
+
 TEST_CASE("help is there for all", "[cli][usage]") {
   CHECK(run_troupe({}).code == 2); // a group alone does nothing, and a script is to notice
   CHECK(run_troupe({}).err == run_troupe({"help"}).out);
