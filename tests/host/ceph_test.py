@@ -17,8 +17,11 @@ class KernelRbd(RealHostTest):
     def test_volumes(self):
         self.run_inside("e2e/ceph_test.py", "Conformance", "Quotas")
 
-    def test_images_and_pools(self):
-        self.run_inside("e2e/ceph_test.py", "Images", "Pools")
+    def test_images(self):
+        self.run_inside("e2e/ceph_test.py", "Images")
+
+    def test_pools(self):
+        self.run_inside("e2e/ceph_test.py", "Pools")
 
     def test_a_cluster(self):
         self.run_inside("e2e/ceph_cluster_test.py")

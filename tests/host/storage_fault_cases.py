@@ -14,14 +14,14 @@ from driver_power_cases import DriverPowerCases  # noqa: E402
 from troupe_e2e import run  # noqa: E402
 
 
-class SlowHost(DriverKillCases, DriverPowerCases):
+class SlowHost:
     """The zpool or volume group has the name of the pool, which is unique to the test."""
 
     exhaustive = bool(os.environ.get("TROUPE_EXHAUSTIVE"))
     pool_config = {"size": "1GiB", "volume.size": "16MiB"}
 
 
-class OnZfs(SlowHost, unittest.TestCase):
+class OnZfs(SlowHost, DriverKillCases, DriverPowerCases, unittest.TestCase):
     driver = "zfs"
     OWN = {"", "troupe", "deleted", "deleted/views",
            *(prefix + kind for prefix in ("", "deleted/") for kind in ("containers", "virtual-machines", "images", "custom"))}
@@ -37,7 +37,7 @@ class OnZfs(SlowHost, unittest.TestCase):
         run("zpool", "export", "-f", self.pool, check=False)
 
 
-class OnThinLvm(SlowHost, unittest.TestCase):
+class OnLvm(SlowHost):
     driver = "lvm"
 
     def parts(self):
@@ -51,6 +51,12 @@ class OnThinLvm(SlowHost, unittest.TestCase):
     def release_pools(self):
         run("vgchange", "--devicesfile", "", "--yes", "--activate", "n", self.pool, check=False)
 
+
+class ThinLvmKills(OnLvm, DriverKillCases, unittest.TestCase):
+    pass
+
+
+class ThinLvmPowerCuts(OnLvm, DriverPowerCases, unittest.TestCase):
     def test_the_group_survives_a_cut_after_a_change_of_its_metadata(self):
         """LVM flushes nothing. The many tags carry the new text into a part of the metadata area that it has never written."""
         self.start_on_disk()
@@ -65,8 +71,12 @@ class OnThinLvm(SlowHost, unittest.TestCase):
         self.assert_state(self.disks, self.state, self.state, "after the cut")
 
 
-class OnThickLvm(OnThinLvm):
+class ThickLvmKills(ThinLvmKills):
     pool_config = {**SlowHost.pool_config, "lvm.use_thinpool": "false"}
+
+
+class ThickLvmPowerCuts(ThinLvmPowerCuts):
+    pool_config = ThickLvmKills.pool_config
 
 
 if __name__ == "__main__":

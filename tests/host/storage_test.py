@@ -117,11 +117,17 @@ class LvmHost(WithStorage):
     def test_disks(self):
         self.run_inside("host/pool_disk_cases.py", "OnLvm")
 
-    def test_thin_kills_and_power_cuts(self):
-        self.run_inside("host/storage_fault_cases.py", "OnThinLvm")
+    def test_thin_kills(self):
+        self.run_inside("host/storage_fault_cases.py", "ThinLvmKills")
 
-    def test_thick_kills_and_power_cuts(self):
-        self.run_inside("host/storage_fault_cases.py", "OnThickLvm")
+    def test_thin_power_cuts(self):
+        self.run_inside("host/storage_fault_cases.py", "ThinLvmPowerCuts")
+
+    def test_thick_kills(self):
+        self.run_inside("host/storage_fault_cases.py", "ThickLvmKills")
+
+    def test_thick_power_cuts(self):
+        self.run_inside("host/storage_fault_cases.py", "ThickLvmPowerCuts")
 
 
 if __name__ == "__main__":
