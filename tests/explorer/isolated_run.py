@@ -42,6 +42,7 @@ def run_script(script, programs, is_traced=False, skips_end=False):
             del running[process]
             kill(process, name)
             cgroups.remove(name)
+            drivers.release_pools(name)
     if interrupted.is_set():
         raise KeyboardInterrupt
     result = json.loads(printed) if printed else vars(Result(error="the run has crashed, or does not end"))

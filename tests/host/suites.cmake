@@ -34,6 +34,9 @@ endforeach()
 host_suite(storage lvm_lxd zfs StableHost "exchange_with_lxd_on_lvm" COVERS ${lvm} ${migration})
 host_suite(storage btrfs plain PlainHost "btrfs dir_in_a_loop_file" COVERS actors/storage/ backends/storage/btrfs/ backends/storage/dir/ ${disks})
 
+host_suite(exploration lvm lvm LvmHost "seeds" COVERS ${lvm} tests/explorer/)
+host_suite(exploration zfs zfs ZfsHost "seeds" COVERS ${zfs} tests/explorer/)
+
 # Ceph's periodic work grows with the time that a case takes. Beside another emulated host, these take three times as long.
 host_suite(ceph rbd_volumes shared-storage KernelRbd "volumes" ALONE COVERS ${ceph})
 host_suite(ceph rbd_images shared-storage KernelRbd "images" ALONE COVERS ${ceph})

@@ -7,7 +7,7 @@ from model.change import Finding
 from model.observation import path_of
 from model.refs import Ref
 from promises.final_restores import stop
-from world import cgroups
+from world import cgroups, drivers
 from world.api import Unavailable
 from world.host import SPARE_INTERFACES, UPLINK
 from world.system import namespace_of, processes, read_process, within
@@ -83,5 +83,6 @@ def leftovers_on(host):
     found += [f"firewall table {line.split()[-1]}" for line in host.run("nft", "list", "tables").splitlines()]
     names = (read_process(pid, "cmdline").partition("\0")[0] for pid in processes() if namespace_of(pid, "pid") == namespace_of(host.pid, "pid"))
     found += [f"process {name}" for name in names if not OWN_PROCESSES.fullmatch(name)]
+    found += drivers.left_in_kernel(host.world.name, host.name)
     found += [f"OSD pool {name}" for name in (host.world.ceph.command("osd", "pool", "ls") if host.world.ceph else [])]
     return found + sorted({f"cgroup {path.name}" for path in cgroups.below(host.world.name, host.name) if path.name.startswith("lxc.payload")})

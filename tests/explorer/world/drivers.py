@@ -1,19 +1,21 @@
 """The storage drivers of the two pools, and what they keep outside a host's namespaces."""
 
+import contextlib
 import os
 import pathlib
 import shutil
 import subprocess
 
-from world.system import end_to_end_module, mount_new_disk, run
+from world.system import SetUpError, end_to_end_module, mount_new_disk, run, within
 
-POOL_MIB = {"dir": 200, "btrfs": 400, "ceph": 2048}
+POOL_MIB = {"dir": 200, "btrfs": 400, "zfs": 512, "lvm": 1024, "ceph": 2048}
 SHARED = ("dir", "ceph")  # can be the shared pool of a cluster
-OUTSIDE_THE_HOST = ("ceph",)
-NEEDED_PROGRAMS = {"ceph": "ceph-osd"}
+OUTSIDE_THE_HOST = ("zfs", "lvm", "ceph")
+NEEDED_PROGRAMS = {"zfs": "zpool", "lvm": "lvm", "ceph": "ceph-osd"}
 SHARED_POOL_DIRECTORY = "/mnt/shared"
 VOLUME_SIZE = "volume.size=96MiB"
 VM_FACTOR = 4  # each VM has its kernel beside its disk
+RELEASE_SECONDS = 60
 
 
 def for_cluster(drivers):
@@ -34,13 +36,68 @@ def member_config(world, driver, host, pool, is_shared):
         return [f"source={'shared' if is_shared else host}-{pool}"]
     if is_shared:
         return [f"source={SHARED_POOL_DIRECTORY}"]
-    return [f"size={POOL_MIB[driver] * (VM_FACTOR if world.has_vms else 1)}MiB"]
+    name = kernel_prefix(world.name, host) + pool
+    if driver == "zfs":
+        return [f"source={attach_new_disk(world.directory / f'{name}.img', POOL_MIB[driver])}", f"zfs.pool_name={name}"]
+    size = f"size={POOL_MIB[driver] * (VM_FACTOR if world.has_vms else 1)}MiB"
+    return [size, f"lvm.vg_name={name}"] if driver == "lvm" else [size]
 
 
 def common_config(world, driver, is_shared):
     if driver == "ceph":
         return [f"ceph.cluster_name={world.name}", "ceph.osd.pg_num=4", VOLUME_SIZE]
-    return ["dir.shared=true"] * is_shared
+    return [VOLUME_SIZE] if driver == "lvm" else ["dir.shared=true"] * is_shared
+
+
+def kernel_prefix(run_name, host=""):
+    """Zpools and volume groups have no namespaces, so their names begin with this. It has no dash, which the device mapper would double."""
+    return "".join(f"{name}." for name in (run_name.replace("-", "_"), host) if name)
+
+
+def attach_new_disk(image, size_mib):
+    """A loop device that ends with this process and its last other user. ZFS would look for a loop file outside the host's mount namespace."""
+    run("truncate", f"--size={size_mib}M", image)
+    device = run("losetup", "--find", "--show", image).strip()
+    os.open(device, os.O_RDONLY)
+    run("losetup", "--detach", device)
+    return device
+
+
+def imported_zpools(prefix):
+    names = (state.parent.name for state in pathlib.Path("/proc/spl/kstat/zfs").glob("*/state"))
+    return [name for name in names if name.startswith(prefix)]
+
+
+def mapped_volumes(prefix):
+    """The names of the active logical volumes, each with the devices that it is on."""
+    found = {}
+    for device in pathlib.Path("/sys/block").glob("dm-*"):
+        with contextlib.suppress(OSError):  # it has just been removed
+            found[(device / "dm/name").read_text().strip()] = os.listdir(device / "slaves")
+    return {name: disks for name, disks in found.items() if name.startswith(prefix)}
+
+
+def left_in_kernel(run_name, host=""):
+    prefix = kernel_prefix(run_name, host)
+    return [f"zpool {name}" for name in imported_zpools(prefix)] + [f"logical volume {name}" for name in mapped_volumes(prefix)]
+
+
+def release_pools(run_name, host=""):
+    """Takes the zpools and volume groups out of the kernel, as a loss of power would. The processes that used them must have ended."""
+    prefix = kernel_prefix(run_name, host)
+    loops = {disk for disks in mapped_volumes(prefix).values() for disk in disks if disk.startswith("loop")}
+    for loop in loops:
+        attempt("losetup", "--detach", f"/dev/{loop}")  # takes effect when its last volume is removed
+
+    def is_released():
+        for name in imported_zpools(prefix):
+            attempt("zpool", "export", "-f", name)
+        if names := mapped_volumes(prefix):
+            attempt("dmsetup", "remove", "--noudevsync", *names)  # a thin pool stays until the round after its volumes
+        return not left_in_kernel(run_name, host)
+
+    if not within(RELEASE_SECONDS, is_released):
+        raise SetUpError(f"still in use: {', '.join(left_in_kernel(run_name, host))}")
 
 
 def ceph_daemon():

@@ -21,7 +21,8 @@ STATE_DIRECTORY = "/var/lib/explored"  # the tests of the packages look for the 
 DISK_MIB = 4096
 START_SECONDS = 120
 
-# A sysfs shows the interfaces of the namespace that has mounted it. The kernel lets a container mount /proc only if one without covered files exists.
+# A sysfs shows the interfaces of the namespace that has mounted it. The kernel lets a container mount /proc or /sys only if one without
+# covered files exists. AppArmor is hidden, because instances of one name on two hosts would replace and unload each other's profiles.
 BOOT = """
 set -e
 hostname {name}
@@ -32,7 +33,7 @@ umount --recursive --lazy /sys
 mount -t sysfs sysfs /sys
 mount -t tmpfs -o mode=755 cgroup /sys/fs/cgroup
 {mount_cgroups}
-if [ -d /sys/kernel/security ]; then mount -t securityfs securityfs /sys/kernel/security; fi
+if [ -d /sys/module/apparmor ]; then mkdir /run/sys; mount -t sysfs sysfs /run/sys; mount -t tmpfs hidden /sys/module/apparmor; fi
 if [ -e /sys/fs/cgroup/cgroup.procs ]; then mkdir /sys/fs/cgroup/init; echo 1 >/sys/fs/cgroup/init/cgroup.procs; fi
 mkdir /run/proc
 mount -t proc proc /run/proc
@@ -114,6 +115,7 @@ class Host:
         os.kill(self.pid, signal.SIGKILL)
         cgroups.remove(self.world.name, self.name)
         self.holder.communicate()
+        drivers.release_pools(self.world.name, self.name)
         self.holder = self.pid = None
 
     def spawn_daemon(self):
