@@ -54,6 +54,12 @@ def kernel_prefix(run_name, host=""):
     return "".join(f"{name}." for name in (run_name.replace("-", "_"), host) if name)
 
 
+def configure_lvm():
+    """The hosts have no udev, so LVM must create its device nodes itself."""
+    run("mount", "-t", "tmpfs", "-o", "mode=755", "hidden", "/etc/lvm")
+    pathlib.Path("/etc/lvm/lvm.conf").write_text("activation { udev_sync = 0 udev_rules = 0 }\n")
+
+
 def attach_new_disk(image, size_mib):
     """A loop device that ends with this process and its last other user. ZFS would look for a loop file outside the host's mount namespace."""
     run("truncate", f"--size={size_mib}M", image)
@@ -92,12 +98,14 @@ def release_pools(run_name, host=""):
     def is_released():
         for name in imported_zpools(prefix):
             attempt("zpool", "export", "-f", name)
-        if names := mapped_volumes(prefix):
-            attempt("dmsetup", "remove", "--noudevsync", *names)  # a thin pool stays until the round after its volumes
+        for name in mapped_volumes(prefix):
+            attempt("dmsetup", "remove", "--noudevsync", "--noudevrules", name)  # a thin pool stays until the round after its volumes
         return not left_in_kernel(run_name, host)
 
     if not within(RELEASE_SECONDS, is_released):
         raise SetUpError(f"still in use: {', '.join(left_in_kernel(run_name, host))}")
+    if nodes := [*pathlib.Path("/dev").glob(f"{prefix}*"), *pathlib.Path("/dev/mapper").glob(f"{prefix}*")]:
+        run("rm", "-r", *nodes)
 
 
 def ceph_daemon():

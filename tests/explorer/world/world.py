@@ -59,6 +59,8 @@ class World:
         run("ip", "-batch", "-", stdin=f"link set lo up\nlink add switch up type bridge mcast_snooping 0\naddress add {SWITCH_ADDRESS}/24 dev switch\n")
         self._add_files_of_clients(vm_image)
         self.ceph = drivers.start_ceph(self, SWITCH_ADDRESS) if "ceph" in script.drivers else None
+        if "lvm" in script.drivers:
+            drivers.configure_lvm()
         self.registry_certificate = images.serve_registry(self.directory / "guest", self.directory)
         self.hosts = {host: Host(self, host, number) for number, host in enumerate(script.setting.hosts, 1)}
         self.witness = Witness(self.hosts)
