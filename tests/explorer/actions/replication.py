@@ -46,10 +46,11 @@ class Replicates(Effect):
             copy.remember(change)
 
     def remember_possibly(self, change):
-        """A replica has the disks that the user has given its source."""
+        """A replica has the disks that the user has given its source. Those of the source's profiles can become its own."""
         for replica in [each for each in change.after.of_type("instance") if each.is_replica]:
             if source := change.after.resources.get(source_of(replica.ref)):
-                change.memory.shared_disks[replica.key] = set(change.memory.shared_disks.get(source.key, ()))
+                of_profiles = {disk.get("path") for name, disk in source.writable_disks().items() if name not in source.body["devices"]}
+                change.memory.shared_disks[replica.key] = of_profiles | change.memory.shared_disks.get(source.key, set())
 
 
 def source_of(replica):
