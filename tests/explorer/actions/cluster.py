@@ -46,7 +46,7 @@ def set_automatic_failover(command):
     return [Has(command.at("server"))]
 
 
-@action("member-loss", "cluster failover {member} --yes", weight=3)
+@action("member-loss", "cluster failover {member:member_that_is_off} --yes", weight=3)
 def failover(command):
     return [Manages(everything(command))]
 

@@ -7,7 +7,7 @@ import time
 from actions.world import await_cluster, start
 from model.change import fields_of
 from model.command import action
-from model.effects import CutsPower, LosesDatabase, Manages
+from model.effects import LosesDatabase, Manages, StaysOff
 from model.refs import Ref
 from model.state import HOLDERS
 from world import settings
@@ -103,4 +103,4 @@ def lose_quorum(world, command):
 
 @action("member-loss", "lose-quorum", name="lose_quorum", program="world", perform=lose_quorum, weight=0.5, runs_alone=True)
 def recover_quorum(command):
-    return [*(CutsPower(Ref(host, "")) for host in "bc"), RegainsQuorum(Ref("a", "*", "*"))]
+    return [*(StaysOff(Ref(host, "")) for host in "bc"), RegainsQuorum(Ref("a", "*", "*"))]

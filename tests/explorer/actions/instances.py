@@ -4,7 +4,7 @@ from actions.standard import changing_actions, definition_in, setting_actions, s
 from generation.choosers import values
 from model.command import action
 from model.data_effects import Erases, KeepsInTrash
-from model.effects import Becomes, Changes, Creates, Deletes, Kills, Manages, Renames, Restarts, Touches
+from model.effects import Becomes, Changes, Creates, Deletes, Kills, Manages, Placed, Renames, Restarts, Touches
 
 PLACE = ("--storage {target_pool}", "--target {member:host}")
 
@@ -17,10 +17,12 @@ def trashed(command, ref):
     return [KeepsInTrash(ref)] if command.has("--trash") else []
 
 
+@action("member-loss", "launch guest {instance:new} --target {member}", name="launch_on_member")
 @action("instances", "launch guest {instance:new}", *PLACE, "--ephemeral", weight=2)
 def launch(command):
-    instance = command.ref("instance")
-    return [Creates(instance, {"ephemeral": command.has("--ephemeral")}), Becomes(instance, "Running")]
+    instance, member = command.ref("instance"), command.fields.get("member")
+    effects = [Creates(instance, {"ephemeral": command.has("--ephemeral")}), Becomes(instance, "Running")]
+    return effects + [Placed(instance, member)] * bool(member)
 
 
 @action("keys", "create guest {instance:new}", *PLACE, "--config {setting:instance_setting}", stdin="instance_definition")

@@ -7,7 +7,7 @@ import time
 
 from generation.choosers import values
 from model.command import action
-from model.effects import CutsPower, EndsDaemon, LosesPower
+from model.effects import ComesBack, CutsPower, EndsDaemon, LosesPower, StaysOff
 from model.refs import Ref
 from world.system import within
 
@@ -69,11 +69,14 @@ def reboot(command):
     return [LosesPower(host_of(command))]
 
 
-@action("member-loss", "switch-off {host:any_member}", DELAY, name="switch_off", program="world", weight=2,
-        perform=ending(lambda host: host.power_off(), starts_again=False))
 @action("crashes boot", "cut-power {host}", DELAY, program="world", perform=ending(lambda host: host.power_off()), weight=1.5)
 def cut_power(command):
     return [CutsPower(host_of(command))]
+
+
+@action("member-loss", "switch-off {host:busy_member}", DELAY, program="world", weight=2, perform=ending(lambda host: host.power_off(), starts_again=False))
+def switch_off(command):
+    return [StaysOff(host_of(command))]
 
 
 def switch_on(world, command):
@@ -83,9 +86,9 @@ def switch_on(world, command):
     return "the host is on" if host.is_on else start(world, [host])
 
 
-@action("member-loss", "switch-on {host:any_member}", program="world", perform=switch_on, name="switch_on")
+@action("member-loss", "switch-on {host:member_that_is_off}", program="world", perform=switch_on, name="switch_on", weight=2)
 def returns(command):
-    return [LosesPower(host_of(command))]
+    return [ComesBack(host_of(command))]
 
 
 def pass_time(world, command):

@@ -97,6 +97,24 @@ def host(draft):
 
 
 @chooser
+def busy_member(draft):
+    """One whose loss matters, and which the cluster can spare."""
+    if draft.sketch.hosts_off:
+        raise Missing(None)
+    return existing(KINDS["member"], draft, lambda ref: ref.name in draft.sketch.busy_members, "launch_on_member")
+
+
+@chooser
+def member_that_is_off(draft):
+    """Sometimes it is any member."""
+    if draft.random.random() < COLLISIONS:
+        return draft.random.choice(KINDS["member"].names)
+    if not draft.sketch.hosts_off:
+        raise Missing("switch_off")
+    return draft.random.choice(sorted(draft.sketch.hosts_off))
+
+
+@chooser
 def remote(draft):
     return "b" if draft.site == "a" else "a"
 

@@ -174,9 +174,12 @@ class Generator:
 
     @staticmethod
     def _may_run(user, action):
+        if action.program == "world":
+            return user == "a"
         return user != "tenant" or bool(FOR_TENANTS & set(action.features)) and not action.template.startswith(SERVER_COMMANDS)
 
     def _line(self, action, user, project, is_careless):
+        user = "a" if user in self.sketch.hosts_off else user
         options = [each for each in action.options if self.random.random() < (0.8 if "{delay}" in each else OPTION_CHANCE) and self._is_usable(each)]
         options += ["--dry-run"] * (action.has_plan and is_careless and self.random.random() < 0.05)
         head, separator, tail = action.template.partition(" -- ")

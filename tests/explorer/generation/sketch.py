@@ -11,6 +11,8 @@ class Sketch:
         self.statuses = {}  # of all resources; only an instance has one that is not empty
         self.applications = set()
         self.documents = {}  # the last text of each, as data
+        self.hosts_off = set()
+        self.busy_members = set()  # those that have been given an instance or a volume
         for site in setting.sites:
             for path in (*(f"storage-pools/{pool}" for pool in POOLS), "projects/shop", "projects/acme"):
                 self.add(Ref(site, path))

@@ -219,6 +219,9 @@ class Placed(Effect):
     member: str
     differences = ("location", "status", "updated")
 
+    def imagine(self, sketch):
+        sketch.busy_members.add(self.member)
+
     def unmet(self, change):
         resource = change.after.resources.get(self.ref)
         if not resource or resource.host != self.member:
@@ -251,3 +254,13 @@ class LosesPower(EndsDaemon):
 
 class CutsPower(LosesPower):
     kills = True
+
+
+class StaysOff(CutsPower):
+    def imagine(self, sketch):
+        sketch.hosts_off.add(self.ref.site)
+
+
+class ComesBack(LosesPower):
+    def imagine(self, sketch):
+        sketch.hosts_off.discard(self.ref.site)
