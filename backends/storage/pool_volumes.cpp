@@ -77,8 +77,11 @@ outcome<void> make_pool_directory(const std::string& directory) {
 bool holds_pool(const std::string& directory) { return pool_layout{"", directory}.require_made().has_value(); }
 
 outcome<void> remove_pool_directory(const std::string& directory) {
-  if (rmdir(directory.c_str()) == 0) return sync_folder_of(directory);
-  return errno == ENOENT ? outcome<void>{} : fail_errno(errno, "Cannot remove " + directory);
+  if (rmdir(directory.c_str()) != 0)
+    return errno == ENOENT ? outcome<void>{} : fail_errno(errno, "Cannot remove " + directory);
+  // On a shared file system, another member can remove the parent as soon as it is empty.
+  auto synced = sync_folder_of(directory);
+  return !synced && synced.error().code == fault::not_found ? outcome<void>{} : synced;
 }
 
 outcome<void> make_root(const std::string& volume, const volume_id& id) {

@@ -1,4 +1,5 @@
 #include "backends/storage/dir/shared_folder.hpp"
+#include "backends/storage/pool_volumes.hpp"
 #include "backends/storage/shared_volumes.hpp"
 #include "backends/storage/volume_labels.hpp"
 #include "runtime/base/io.hpp"
@@ -84,4 +85,15 @@ TEST_CASE("a volume is destroyed as a twin only if another member has the same d
   fs::create_hard_link(other, own);
   CHECK(content_after("a") == "destroyed");
   CHECK(troupe::read_whole_file(own).value() == "data");
+}
+
+TEST_CASE("a member's directory is removed although its parent vanishes meanwhile", "[storage]") {
+  namespace fs = std::filesystem;
+  troupe::test::scratch share;
+  fs::create_directories(share / "own/volume");
+  const auto parent_vanishes_with_it = share / "own/../own";
+  CHECK(fault_of(remove_pool_directory(parent_vanishes_with_it)) == fault::backend_failed);
+  CHECK(fs::remove(share / "own/volume"));
+  CHECK(remove_pool_directory(parent_vanishes_with_it));
+  CHECK_FALSE(fs::exists(share / "own"));
 }
