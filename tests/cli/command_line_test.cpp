@@ -37,7 +37,7 @@ TEST_CASE("a repeated option adds to a list of events or members, and replaces a
   auto monitor =
       parse_line({"monitor", "--type", "lifecycle", "--type=operation,security", "--filter", "shop.>", "--filter",
                   "default.>", "--failover", "m2", "--failover", "m3", "--since", "1", "--since", "2"});
-  CHECK(monitor.problem == "");
+  CHECK(monitor.problem.empty());
   CHECK(monitor.call.text("--type") == "lifecycle,operation,security");
   CHECK(monitor.call.text("--filter") == "shop.>,default.>");
   CHECK(monitor.call.text("--failover") == "m2,m3");
@@ -45,7 +45,7 @@ TEST_CASE("a repeated option adds to a list of events or members, and replaces a
 
   auto sink = parse_line({"sink", "set", "audit", "--filter", "shop.>", "--filter", "default.>"});
   CHECK(sink.call.text("--filter") == "shop.>,default.>");
-  CHECK(parse_line({"sink", "set", "audit", "--filter", "shop.>", "--filter", ""}).call.text("--filter") == "");
+  CHECK(parse_line({"sink", "set", "audit", "--filter", "shop.>", "--filter", ""}).call.text("--filter").empty());
 }
 
 TEST_CASE("help is there for all", "[cli][usage]") {

@@ -2,6 +2,7 @@
 
 #include "messages/unique_fd.hpp"
 
+#include <cerrno>
 #include <cstdlib>
 #include <filesystem>
 #include <functional>
@@ -10,6 +11,7 @@
 #include <string>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <system_error>
 #include <thread>
 #include <vector>
 
@@ -31,7 +33,8 @@ public:
     address.sun_family = AF_UNIX;
     (dir_ + "/unix.socket").copy(address.sun_path, sizeof address.sun_path - 1);
     listener_ = unique_fd{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
-    (void)::bind(listener_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address);
+    if (::bind(listener_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0)
+      throw std::system_error{errno, std::generic_category(), "Cannot bind the fake server's socket"};
     ::listen(listener_.get(), 8);
     thread_ = std::thread{[this] { serve(); }};
   }
