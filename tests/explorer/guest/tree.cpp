@@ -146,16 +146,22 @@ std::vector<std::string> names_in(const std::string& directory) {
   return names;
 }
 
+/// On an idmapped mount, Linux 6.1 maps the IDs in an ACL only if the buffer has the size of an ACL.
+std::string read_attribute(const std::string& path, const char* name) {
+  auto length = [](ssize_t result) { return static_cast<std::size_t>(std::max<ssize_t>(result, 0)); };
+  std::string value(length(lgetxattr(path.c_str(), name, nullptr, 0)), '\0');
+  value.resize(length(lgetxattr(path.c_str(), name, value.data(), value.size())));
+  return value;
+}
+
 std::string describe_attributes(const std::string& path) {
   std::array<char, 1024> names{};
-  std::array<char, 1024> value{};
   std::vector<std::string> attributes;
   auto size = llistxattr(path.c_str(), names.data(), names.size());
   for (const char* name = names.data(); name < names.data() + std::max<ssize_t>(size, 0);
        name += std::string_view{name}.size() + 1) {
-    auto length = std::max<ssize_t>(lgetxattr(path.c_str(), name, value.data(), value.size()), 0);
     if (std::string_view{name}.starts_with("user.") || std::string_view{name}.starts_with("system.posix_acl"))
-      attributes.push_back(" " + printable(name) + "=" + printable({value.data(), static_cast<std::size_t>(length)}));
+      attributes.push_back(" " + printable(name) + "=" + printable(read_attribute(path, name)));
   }
   std::ranges::sort(attributes);
   std::string text;
