@@ -120,7 +120,8 @@ def check_holder(holder, session):
     if holder.key in session.state.unreadable:
         yield Finding(1, "unreadable", f"the files of {holder.ref} cannot be read")
     elif holder.status != "Frozen" and not is_in_use(holder, session.state):
-        yield from read_by_guest(holder.ref, session)
+        for finding in read_by_guest(holder.ref, session):
+            yield Finding(2, finding.check, f"with {holder.ref}, {finding.text}")
 
 
 def is_in_use(volume, state):
