@@ -13,7 +13,7 @@ class Seeds(unittest.TestCase):
         self.explore("1-2", "lvm,dir")
 
     def test_on_zfs(self):
-        self.explore("3-4", "zfs,lvm")
+        self.explore("2-3", "zfs,lvm")
 
 
 if __name__ == "__main__":

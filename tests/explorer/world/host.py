@@ -23,6 +23,7 @@ START_SECONDS = 120
 
 # A sysfs shows the interfaces of the namespace that has mounted it. The kernel lets a container mount /proc or /sys only if one without
 # covered files exists. AppArmor is hidden, because instances of one name on two hosts would replace and unload each other's profiles.
+# `zpool import` waits 30 seconds for a disk that udev's database lacks.
 BOOT = """
 set -e
 hostname {name}
@@ -35,6 +36,7 @@ mount -t tmpfs -o mode=755 cgroup /sys/fs/cgroup
 {mount_cgroups}
 if [ -d /sys/module/apparmor ]; then mkdir /run/sys; mount -t sysfs sysfs /run/sys; mount -t tmpfs hidden /sys/module/apparmor; fi
 if [ -e /sys/fs/cgroup/cgroup.procs ]; then mkdir /sys/fs/cgroup/init; echo 1 >/sys/fs/cgroup/init/cgroup.procs; fi
+if [ -e /dev/zfs ]; then mkdir -p /run/udev/data; for number in $(cat /sys/block/*/dev); do echo I:1 >/run/udev/data/b$number; done; fi
 mkdir /run/proc
 mount -t proc proc /run/proc
 echo {boot_id} >/run/boot_id
