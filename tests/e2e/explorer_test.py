@@ -273,8 +273,11 @@ class KnownFaults(unittest.TestCase):
 
 class Seeds(unittest.TestCase):
     def explore(self, *arguments):
+        """Returns the report."""
         require_root()
-        self.assertEqual(explore.main([*arguments, "--jobs=2", "--shrink=2", f"--output={BIN.parent / 'test-logs/explorer'}"]), 0)
+        output = pathlib.Path(BIN.parent, "test-logs/explorer", self._testMethodName)
+        self.assertEqual(explore.main([*arguments, "--jobs=2", "--shrink=2", f"--output={output}"]), 0)
+        return (output / "report.txt").read_text()
 
     def test_fixed_seeds(self):
         self.explore(FIXED_SEEDS)
@@ -284,7 +287,8 @@ class Seeds(unittest.TestCase):
 
     def test_on_ceph(self):
         self.explore("1-4", "--pools=ceph,dir", f"--features={STORAGE_FEATURES}")
-        self.explore("1-2", "--pools=ceph,dir", "--features=cluster,member-loss")
+        report = self.explore("2-3", "--pools=ceph,dir", "--features=cluster,member-loss")
+        self.assertRegex(report, r"(?m)^failover: [1-9]", "these seeds must have a failover that succeeds")
 
     def test_with_vms(self):
         self.explore("1-4", "--vms")
