@@ -17,4 +17,4 @@ class Seeds(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    unittest.main(buffer=True)  # or the explorer's lines would separate a case from its verdict
