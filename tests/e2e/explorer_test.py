@@ -287,8 +287,23 @@ class Seeds(unittest.TestCase):
 
     def test_on_ceph(self):
         self.explore("1-4", "--pools=ceph,dir", f"--features={STORAGE_FEATURES}")
-        report = self.explore("2-3", "--pools=ceph,dir", "--features=cluster,member-loss")
-        self.assertRegex(report, r"(?m)^failover: [1-9]", "these seeds must have a failover that succeeds")
+        self.explore("2-3", "--pools=ceph,dir", "--features=cluster,member-loss")
+
+    def test_a_failover_on_ceph(self):
+        """In a few seeds, each failover can have a reason to be refused."""
+        script = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "failover.sh")
+        script.write_text("""setting cluster ceph dir
+            troupe launch guest web --target b
+            troupe storage volume create main data
+            troupe storage volume attach main data web extra /mnt/one
+            troupe snapshot web monday
+            world switch-off b
+            troupe cluster failover b --yes
+            troupe restart web
+            world switch-on b""")
+        report = self.explore(str(script))
+        for name in ("volume_attach", "failover", "restart"):
+            self.assertIn(f"\n{name}: 1 of 1 have succeeded", report)
 
     def test_with_vms(self):
         self.explore("1-4", "--vms")
