@@ -37,13 +37,12 @@ host_suite(storage btrfs plain PlainHost "btrfs dir_in_a_loop_file" COVERS actor
 host_suite(exploration lvm lvm LvmHost "seeds" COVERS ${lvm} tests/explorer/)
 host_suite(exploration zfs zfs ZfsHost "seeds" COVERS ${zfs} tests/explorer/)
 
-# Ceph's periodic work grows with the time that a case takes. Beside another emulated host, these take three times as long.
-host_suite(ceph rbd_volumes shared-storage KernelRbd "volumes" ALONE COVERS ${ceph})
-host_suite(ceph rbd_images shared-storage KernelRbd "images" ALONE COVERS ${ceph})
-host_suite(ceph rbd_pools shared-storage KernelRbd "pools" ALONE COVERS ${ceph})
-host_suite(ceph cluster shared-storage KernelRbd "a_cluster" ALONE COVERS ${ceph})
-host_suite(ceph lxd shared-storage KernelRbd "transfers" ALONE COVERS ${ceph} ${migration})
-host_suite(ceph cephfs shared-storage KernelRbd "cephfs_and_disk_sources cephfs_in_a_cluster" ALONE COVERS ${ceph})
+host_suite(ceph rbd_volumes shared-storage KernelRbd "volumes" COVERS ${ceph})
+host_suite(ceph rbd_images shared-storage KernelRbd "images" COVERS ${ceph})
+host_suite(ceph rbd_pools shared-storage KernelRbd "pools" COVERS ${ceph})
+host_suite(ceph cluster shared-storage KernelRbd "a_cluster" COVERS ${ceph})
+host_suite(ceph lxd shared-storage KernelRbd "transfers" COVERS ${ceph} ${migration})
+host_suite(ceph cephfs shared-storage KernelRbd "cephfs_and_disk_sources cephfs_in_a_cluster" COVERS ${ceph})
 suite(host_nfs long HOST shared-storage COVERS backends/instance/fence/ backends/storage/dir/)
 
 host_suite(takeover systemd zfs LocalDrivers "the_package_under_systemd" COVERS ${takeover} packaging/)
@@ -51,7 +50,7 @@ host_suite(takeover zfs zfs LocalDrivers "zfs" COVERS ${takeover} backends/stora
 foreach(name thin_lvm thick_lvm incus_on_lvm)
   host_suite(takeover ${name} zfs LocalDrivers ${name} COVERS ${takeover} backends/storage/lvm/)
 endforeach()
-host_suite(takeover ceph shared-storage SharedDrivers "ceph" ALONE COVERS ${takeover} backends/storage/ceph)
+host_suite(takeover ceph shared-storage SharedDrivers "ceph" COVERS ${takeover} backends/storage/ceph)
 
 suite(host_cloud_systemd long SCRIPT host_cloud HOST cloud CASES WithSystemd COVERS ${cloud})
 host_suite(cloud members cloud ThreeMembers "a_destroyed_member_is_replaced" COVERS ${cloud})
