@@ -244,6 +244,17 @@ class Checks(unittest.TestCase):
             "recover": "$real recover --auto; $real config set web user.note=x; echo 'Error: Internal error' >&2; exit 1"})
         self.assertLessEqual({("backup-job prune nightly", 2, "backups-unlisted"), ("lose-database a", 2, "effect-missing")}, found)
 
+    def test_a_scheduled_backup_belongs_to_the_step_in_which_it_comes_due(self):
+        script = """setting one-server dir dir
+            troupe launch guest web
+            troupe backup-job create nightly repository=/mnt/backups/nightly password=secret reserve=0 projects=default
+            troupe backup-job set nightly schedule=@daily
+            world pass-hours 4
+            troupe restart web"""
+        require_root()
+        result = run_script(Script.parse(script), PROGRAMS)
+        self.assertEqual((result["error"], result["findings"], result["counts"].get("copies restored")), ("", [], 1))
+
     def test_a_vm_that_loses_its_data_or_is_killed(self):
         found = self.findings_of("""setting one-server dir dir vms
             troupe launch guest web

@@ -181,6 +181,8 @@ def main(arguments=None):
     with threads_for_runs(options.jobs) as threads:
         for file in threads.map(lambda failure: exploration.save(*failure), exploration.failures.values()):
             print(f"\n{file}:\n{file.read_text()}", end="", flush=True)
+    for name, _, finding, _ in exploration.failures.values():  # again, because a CI service may show only the end
+        print(f"{name} breaks promise {finding['promise']} ({finding['check']}): {finding['text']}", flush=True)
     return int(bool(exploration.failures or exploration.errors or summary.never_succeeded()))
 
 

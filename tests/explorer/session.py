@@ -16,6 +16,7 @@ from model.state import State
 from promises import bystanders, clients, copies_restore, data_stays, events, final_restores, leftovers, one_writer, server_restore, true_answers
 from world import settings
 from world.api import Unavailable
+from world.daemons import set_time_of_day
 from world.system import within
 from world.world import Outcome
 
@@ -24,6 +25,7 @@ FINAL_CHECKS = (bystanders, final_restores, server_restore, leftovers)
 OPERATION_SECONDS = 90
 WRITE_SECONDS = 0.13  # guests add a record or two, so that no two steps see the same data
 CLUSTER_LAG_SECONDS = 2
+FIRST_JOB_SECONDS = 5.5  # a daemon starts no scheduled job in its first five seconds
 
 
 @dataclasses.dataclass
@@ -42,10 +44,13 @@ class Session:
         self.memory = Memory()
         self.state = State({})
         self.first_event = {}  # of each site, the last of the set-up
+        self.last_daemon_start = 0.0  # before the current step
 
     def run_steps(self):
         """False if the run cannot go on."""
         settings.set_up(self.world, self.setting, self.script.drivers)
+        if self.script.depends_on_time:
+            set_time_of_day(self.world)
         self.memory.bystanders = {ref: variables.reserved_address(self, ref) for ref in (bystanders.RUNNING, bystanders.STOPPED)}
         self.state = self.observer.observe(self.state)
         self.first_event = dict(self.observer.last_event)
@@ -73,8 +78,9 @@ class Session:
         """An empty step only looks, and lists the backups."""
         self.trace(text_of(step))
         executions = self.execute_all(step)
+        may_have_run_jobs = self.await_scheduled_jobs()
         findings = list(self.settle())
-        lists_backups = not step or any({"backups", "time"} & {*each.command.action.features} for each in executions)
+        lists_backups = not step or may_have_run_jobs or any({"backups", "time"} & {*each.command.action.features} for each in executions)
         change, broken = self.examine(executions, lists_backups)
         if broken and self.setting.is_cluster:  # the member that is asked can be a moment behind the one that has answered
             time.sleep(CLUSTER_LAG_SECONDS)
@@ -124,6 +130,16 @@ class Session:
         said = "".join(f"    {line:.200}\n" for line in outcome.text.splitlines()[-6:])
         self.trace(f"{said}    {command.program} ends with {outcome.status}" if outcome.status else said.rstrip("\n"))
         return Execution(command, effects, outcome, plan)
+
+    def await_scheduled_jobs(self):
+        """Lets the jobs that are due after a daemon's start begin in the same step. False if no daemon has started, or no job has a schedule."""
+        started_at = max(host.daemon_started_at for host in self.world.hosts.values())
+        has_started, self.last_daemon_start = started_at > self.last_daemon_start, started_at
+        jobs = self.state.of_type("backup_job", "replication_job")
+        if not has_started or not any(key.endswith("schedule") for job in jobs for key in job.config):
+            return False
+        time.sleep(max(started_at + FIRST_JOB_SECONDS - time.monotonic(), 0))
+        return True
 
     def settle(self):
         """Waits until no operation runs, and each running instance has a guest."""

@@ -4,13 +4,13 @@ import shutil
 import signal
 import time
 
-from actions.world import await_cluster, start
 from model.change import fields_of
 from model.command import action
 from model.effects import LosesDatabase, Manages, StaysOff
 from model.refs import Ref
 from model.state import HOLDERS
 from world import settings
+from world.daemons import await_cluster, start
 from world.system import within
 
 LABEL_SECONDS = 3  # the labels of volumes are written in the background

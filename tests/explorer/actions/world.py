@@ -9,31 +9,9 @@ from generation.choosers import values
 from model.command import action
 from model.effects import ComesBack, CutsPower, EndsDaemon, LosesPower, StaysOff
 from model.refs import Ref
-from world.system import within
+from world.daemons import restart_at, start
 
-CLUSTER_SECONDS = 60
 DELAY = "--after {delay}"  # to meet a command that runs at the same time
-
-
-def start(world, hosts):
-    for host in hosts:
-        if not host.is_on:
-            host.power_on()
-        host.spawn_daemon()
-    for host in hosts:
-        host.await_daemon()
-    await_cluster(world)
-
-
-def await_cluster(world):
-    """Until the first member knows which of the others are on, and those that are have a leader."""
-    def is_current():
-        members = world.hosts["a"].api.get("/1.0/cluster/members?recursion=1")
-        has_leader = any("database-leader" in member["roles"] and world.hosts[member["server_name"]].is_on for member in members)
-        return has_leader and all((member["status"] != "Offline") == world.hosts[member["server_name"]].is_on for member in members)
-
-    if world.hosts["a"].api.get("/1.0/cluster")["enabled"]:
-        within(CLUSTER_SECONDS, is_current)
 
 
 def ending(end, starts_again=True):
@@ -92,14 +70,10 @@ def returns(command):
 
 
 def pass_time(world, command):
-    """The daemons start again with their clocks just before a full hour, so that schedules come due in their usual way."""
-    hosts = [host for host in world.hosts.values() if host.is_on]
-    for host in hosts:
-        host.end_daemon(signal.SIGTERM)
-    lead_seconds = 2 * len(hosts)
+    """The clocks are set just before a full hour, so that schedules come due in their usual way."""
+    lead_seconds = 2 * sum(host.is_on for host in world.hosts.values())
     hour = (int(world.now()) // 3600 + int(command["hours"])) * 3600
-    world.seconds_ahead = hour - lead_seconds - int(time.time())
-    start(world, hosts)
+    restart_at(world, hour - lead_seconds)
     time.sleep(max(hour + 1.5 - world.now(), 0))
 
 

@@ -71,6 +71,10 @@ class Script:
     def head(self):
         return " ".join([self.setting.name, *self.drivers, *["vms"] * self.has_vms])
 
+    @property
+    def depends_on_time(self):
+        return bool(re.search(r"schedule|pass-hours", self.text()))
+
     def on_pools(self, drivers):
         return dataclasses.replace(self, drivers=for_cluster(drivers) if self.setting.is_cluster else drivers)
 

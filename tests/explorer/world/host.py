@@ -7,6 +7,7 @@ import shlex
 import signal
 import socket
 import subprocess
+import time
 import uuid
 
 from world import cgroups, drivers
@@ -55,6 +56,7 @@ class Host:
         self.api = Api(self.state / "unix.socket")
         self.holder = self.pid = self.resolver = None
         self.is_lost = False  # the cluster has gone on without it, so it must stay off
+        self.daemon_started_at = 0.0  # by the monotonic clock
         self.ignored_signals = []  # after which its daemon did not end
         mount_new_disk(self.disk, DISK_MIB)
         for directory in ("one", "two"):
@@ -128,6 +130,7 @@ class Host:
     def await_daemon(self):
         if not within(START_SECONDS, self.api.answers):
             raise SetUpError(f"the daemon of {self.name} does not start")
+        self.daemon_started_at = time.monotonic()
 
     def end_daemon(self, number):
         """Sends that signal, and waits for the daemon's end. A daemon that ignores it is killed."""
