@@ -117,12 +117,14 @@ std::string host_use_of(const std::string& device, const std::string& sys) {
   if (value_in(device + "/boot_vga") == "1" && fs::exists(device + "/graphics", none))
     return "it shows the host's console";
   use_search search{sys};
-  auto use = search.below(fs::canonical(device, none));
-  return use.empty() ? search.by_processes() : use;
+  if (auto use = search.below(fs::canonical(device, none)); !use.empty()) return use;
+  if (search.by_processes().empty()) return {};
+  await_udev(); // it reads a disk that was just plugged in, or that a VM has just given back
+  return search.by_processes();
 }
 
 void await_udev() {
-  // After the timeout the caller goes on, and fails only if the name changes under it.
+  // After the timeout the caller goes on, and fails only if udev is still in its way.
   if (::access("/run/udev/control", F_OK) == 0) static_cast<void>(run_program({"udevadm", "settle", "--timeout=60"}));
 }
 

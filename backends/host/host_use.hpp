@@ -9,7 +9,7 @@ namespace troupe {
 /// files of all processes if the device has nodes.
 std::string host_use_of(const std::string& device, const std::string& sys = "/sys");
 
-/// Returns when udev has named the interfaces that exist now, if the host has udev.
+/// Returns when udev has named and probed the devices that exist now, if the host has udev.
 void await_udev();
 
 } // namespace troupe

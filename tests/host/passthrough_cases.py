@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import json
+import os
 import pathlib
 import signal
 import unittest
@@ -12,6 +13,7 @@ from troupe_e2e import DaemonTest, eventually, run
 NET, PCI = pathlib.Path("/sys/class/net"), pathlib.Path("/sys/bus/pci/devices")
 PEER = "192.0.2.1"
 USB = ("vendorid=46f4", "productid=0001")
+USB_DISK = pathlib.Path("/dev/sda")
 SLOW_SECONDS = 900
 
 
@@ -189,6 +191,23 @@ class Passthrough(DaemonTest):
             self.kill_at(point, "config", "device", "add", name, "eth0", "nic", "network=vfs0", "name=eth0")
             self.daemon.lxc("config", "device", "remove", name, "eth0", check=False)
             self.assert_all_is_back()
+
+    def test_7_an_open_disk_is_refused_unless_udev_is_probing_it(self):
+        name = self.create("probed", vm=True, stick=("type=usb", *USB))
+        eventually(USB_DISK.exists, "the USB disk", 120)
+        with USB_DISK.open("rb") as disk:
+            self.assertRegex(self.daemon.lxc("start", name, check=False).stderr, rf"process {os.getpid()} .* has its node {USB_DISK.name} open")
+            self.assertEqual(disk.read(16), b"on the USB disk\n")
+        rule, is_probed = pathlib.Path("/run/udev/rules.d/99-slow-probe.rules"), pathlib.Path("/run/slow-probe")
+        rule.parent.mkdir(exist_ok=True)
+        rule.write_text(f"""KERNEL=="{USB_DISK.name}", ACTION=="change", RUN+="/bin/sh -c 'exec <{USB_DISK}; touch {is_probed}; sleep 15'"\n""")
+        self.addCleanup(rule.unlink)
+        run("udevadm", "control", "--reload")
+        run("udevadm", "trigger", "--action=change", USB_DISK)
+        eventually(is_probed.exists, "udev's probe", 60)
+        self.daemon.turn("start", name)
+        self.daemon.lxc("stop", "-f", name)
+        self.assert_all_is_back()
 
 
 if __name__ == "__main__":

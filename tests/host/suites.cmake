@@ -65,4 +65,4 @@ suite(host_arm64 long NEEDS arm64-packages HOST arm64 COVERS packaging/ cmake/cr
 suite(host_guests long HOST lvm COVERS ${apparmor})
 suite(host_kernel_features long HOST plain COVERS ${apparmor})
 suite(host_kvm long HOST plain COVERS ${kvm} backends/instance/agent/)
-suite(host_passthrough long HOST plain COVERS actors/devices/ net/sriov/)
+suite(host_passthrough long HOST plain COVERS actors/devices/ backends/host/host_use net/sriov/)
