@@ -86,6 +86,8 @@ class PoolCases(Pools):
         """What the pool holds with the image and without any trash."""
         self.daemon.delete(self.create())
         eventually(lambda: not list(self.daemon.dir.glob("storage-pools/default/.catalog/trash/[!.]*")), "an empty trash")
+        image = self.image_name(self.daemon.get("/1.0/images/aliases/busybox")["target"])
+        eventually(lambda: image in self.stored("default"), "the image's final name")
         return self.stored("default")
 
     def test_a_late_pool_is_reported_and_returns(self):
@@ -154,7 +156,10 @@ class ZfsPools(PoolCases, DaemonTest):
 
     def lxd_names(self, container, vm, disk, image):
         return {f"containers/{container}", f"containers/{container}@snapshot-one", f"virtual-machines/{vm}", f"virtual-machines/{vm}.block",
-                f"custom/default_{disk}", f"images/{image}@readonly"}
+                f"custom/default_{disk}", self.image_name(image)}
+
+    def image_name(self, fingerprint):
+        return f"images/{fingerprint}@readonly"
 
     def foreign_pool(self, name, device):
         run("zpool", "create", "-m", "none", name, device)
@@ -249,7 +254,10 @@ class LvmPools(PoolCases, DaemonTest):
     def lxd_names(self, container, vm, disk, image):
         container, vm = (name.replace("-", "--") for name in (container, vm))
         return {"LXDThinPool", f"containers_{container}", f"containers_{container}-one", f"virtual-machines_{vm}", f"virtual-machines_{vm}.block",
-                f"custom_default_{disk}.block", f"images_{image}"}
+                f"custom_default_{disk}.block", self.image_name(image)}
+
+    def image_name(self, fingerprint):
+        return f"images_{fingerprint}"
 
     def foreign_pool(self, name, device):
         run("vgcreate", name, device)
