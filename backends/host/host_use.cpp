@@ -117,10 +117,13 @@ std::string host_use_of(const std::string& device, const std::string& sys) {
   if (value_in(device + "/boot_vga") == "1" && fs::exists(device + "/graphics", none))
     return "it shows the host's console";
   use_search search{sys};
-  if (auto use = search.below(fs::canonical(device, none)); !use.empty()) return use;
+  auto directory = fs::canonical(device, none);
+  if (auto use = search.below(directory); !use.empty()) return use;
   if (search.by_processes().empty()) return {};
-  await_udev(); // it reads a disk that was just plugged in, or that a VM has just given back
-  return search.by_processes();
+  // udev reads a disk that was just plugged in, or that a VM has just given back. It may then activate its volumes.
+  await_udev();
+  auto use = search.below(directory);
+  return use.empty() ? search.by_processes() : use;
 }
 
 void await_udev() {
