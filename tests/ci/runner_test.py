@@ -112,6 +112,14 @@ class RunnerTest(RunnerCase):
         self.assertEqual(self.finish(self.begin()), (1, {"one": "passed", "two": "passed", "three": "FAILED"}))
         self.assertEqual(self.started(), ["provide-disk", "provide-tape", "one", "two"])
 
+    def test_emulated_hosts_are_provided_last(self):
+        self.write({"dev": '#!/bin/sh\necho "$3" >>"$2/started"'})
+        (self.root / "dev").chmod(0o755)
+        self.add("one", "true", "LABELS needs=host-cloud")
+        self.add("two", "true", "LABELS needs=arm64-packages")
+        self.assertEqual(self.finish(self.begin())[0], 0)
+        self.assertEqual(self.started()[:2], ["arm64-packages", "host-cloud"])
+
     def test_jitter_reaches_the_suites(self):
         self.add("delayed", 'test -n "$TROUPE_JITTER"')
         self.assertEqual([self.finish(self.begin(*options))[0] for options in ([], ["--jitter"])], [1, 0])

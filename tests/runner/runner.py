@@ -14,6 +14,11 @@ from sources import Sources
 from suites import Suite
 
 
+def needs_in_order(suites: list[Suite]) -> list[str]:
+    """The emulated hosts come last. Another need can link the programs again, which outdates the packages for the hosts."""
+    return sorted((need for suite in suites for need in suite.needs), key=lambda need: need.startswith("host-"))
+
+
 class Runner:
     def __init__(self, sources: Sources, execution: Execution, history: History | None, is_ci: bool) -> None:
         """`history`: where the results are recorded, if they are."""
@@ -23,12 +28,13 @@ class Runner:
 
     def run(self, suites: list[Suite], seconds: float = math.inf) -> Iterator[tuple[Suite, Result]]:
         """Leaves out the suites that turn out not to fit into that time."""
-        ready = []
-        for suite in suites:
-            missing = [need for need in suite.needs if not self._provide(need)]
+        for need in needs_in_order(suites):
+            self._provide(need)
             if self.execution.is_interrupted:
                 return
-            if missing:
+        ready = []
+        for suite in suites:
+            if missing := [need for need in suite.needs if not self.provided[need]]:
                 yield suite, Result(FAILED, note=f"./dev provide {missing[0]} has failed")
             else:
                 ready.append(suite)
@@ -37,11 +43,10 @@ class Runner:
             yield suite, self._conclude(suite, result)
         self.seconds_spent += time.monotonic() - began
 
-    def _provide(self, need: str) -> bool:
+    def _provide(self, need: str) -> None:
         if need not in self.provided:
             command = [str(self.sources.root / "dev"), "provide", str(self.execution.logs.parent), need]
             self.provided[need] = subprocess.run(command, stdin=subprocess.DEVNULL, check=False).returncode == 0
-        return self.provided[need]
 
     def _conclude(self, suite: Suite, result: Result) -> Result:
         if self.is_ci and suite.feature and result.verdict == SKIPPED:
