@@ -222,6 +222,21 @@ scene("a console that another window has says so", async () => {
   await Promise.any([first, second].map((page) => shows(page.locator(".cover"), /in use|another client/)));
 });
 
+scene("a question in a console's log gets no answer", async () => {
+  const name = await create("asking", { start: true });
+  await lxc("exec", name, "--", "sh", "-c", "printf 'where\\033[6n' >/dev/console");
+  const [page, sent] = [await visit(), []];
+  page.on("websocket", (socket) =>
+    socket.on("framesent", ({ payload }) => typeof payload !== "string" && sent.push(String(payload))),
+  );
+  await goTo(page, `instances/${name}/console`);
+  await shows(page.locator(".xterm-rows"), "where");
+  await page.locator(".xterm").click();
+  await page.keyboard.type("x");
+  await eventually(() => sent.includes("x"), "the key is sent");
+  assert.deepEqual(sent, ["x"]);
+});
+
 scene("nothing typed is lost", async () => {
   const name = await create("typed", { start: true });
   const page = await visit(`instances/${name}/configuration`);

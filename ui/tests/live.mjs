@@ -161,6 +161,18 @@ scene("a shell outlives the daemon", async () => {
   await enter(page, "echo still-$word", "still-kept");
 });
 
+scene("what is typed before a shell is connected reaches it", async () => {
+  const name = await create("early", { start: true });
+  const page = await visit(`instances/${name}`);
+  const typing = Promise.withResolvers();
+  await page.route("**/attach", (route) => typing.promise.then(() => route.continue()));
+  await link(page, "Terminal").click();
+  await page.locator(".xterm-helper-textarea").focus();
+  await page.keyboard.type("word=whole; echo ");
+  typing.resolve();
+  await enter(page, "is-$word", "is-whole");
+});
+
 scene("a change whose answer is lost with the daemon is done once", async () => {
   const name = await create("once");
   const page = await visit(`instances/${name}/snapshots`);

@@ -32,6 +32,8 @@ export class TextScreen {
   private data?: WebSocket;
   private control?: WebSocket;
   private reattaches = 0;
+  private readonly unsent: Uint8Array<ArrayBuffer>[] = [];
+  private isShowingLog = false;
 
   /** `resumed`: the operation of a shell that runs already. */
   constructor(
@@ -41,7 +43,10 @@ export class TextScreen {
   ) {
     this.operation.value = resumed;
     this.terminal.loadAddon(this.fitter);
-    this.terminal.onData((text) => this.type(text));
+    this.terminal.onData((text) => {
+      const answersLog = this.isShowingLog && text.startsWith("\x1b");
+      if (!answersLog) this.type(text);
+    });
     this.terminal.onBinary((bytes) => this.put(Uint8Array.from(bytes, (each) => each.charCodeAt(0))));
     this.terminal.onResize(() => this.tellSize());
     this.terminal.onTitleChange((title) => {
@@ -97,8 +102,10 @@ export class TextScreen {
     return false;
   }
 
+  /** Input waits for the connection. If its beginning were dropped, the guest would run the rest as a command. */
   private put(bytes: Uint8Array<ArrayBuffer>): void {
     if (this.data?.readyState === WebSocket.OPEN) this.data.send(bytes);
+    else if (this.state.peek() !== "ended") this.unsent.push(bytes);
   }
 
   private get size() {
@@ -141,11 +148,13 @@ export class TextScreen {
     this.connect((await send<Secrets>({ method: "POST", url, body: this.size })).metadata);
   }
 
-  /** What the console said before. Questions to the terminal that are in there get no answers: nothing is connected yet. */
+  /** What the console said before. Questions to the terminal that are in there are old, and get no answers. */
   private async showLog(): Promise<void> {
     const answer = await request({ method: "GET", url: urlOf(instanceThing(this.instance), "/console") });
     const bytes = new Uint8Array(await answer.arrayBuffer());
+    this.isShowingLog = true;
     await new Promise<void>((written) => this.terminal.write(bytes, written));
+    this.isShowingLog = false;
   }
 
   private connect(secrets: Secrets): void {
@@ -156,6 +165,7 @@ export class TextScreen {
     this.control.onopen = () => this.tellSize();
     this.data.onopen = () => {
       this.state.value = "open";
+      for (const bytes of this.unsent.splice(0)) this.put(bytes);
     };
     this.data.onmessage = ({ data }) => {
       this.reattaches = 0;
