@@ -126,9 +126,9 @@ class ThreeMembers(RealHostTest):
     def prepare(cls, daemon, work, payload):
         daemon.add_busybox()
 
-    def test_a_destroyed_member_is_replaced(self):
+    def test_an_instance_outlives_its_member(self):
         self.host.run("modprobe -a openvswitch vport-geneve rbd")
-        self.run_inside("e2e/cloud_test.py")
+        self.run_inside("host/cloud_cases.py")
 
     def test_encrypted_disks(self):
         self.host.run("modprobe -a dm_crypt rbd")

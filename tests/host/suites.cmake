@@ -53,7 +53,7 @@ endforeach()
 host_suite(takeover ceph shared-storage SharedDrivers "ceph" COVERS ${takeover} backends/storage/ceph)
 
 suite(host_cloud_systemd long SCRIPT host_cloud HOST cloud CASES WithSystemd COVERS ${cloud})
-host_suite(cloud members cloud ThreeMembers "a_destroyed_member_is_replaced" COVERS ${cloud})
+host_suite(cloud members cloud ThreeMembers "an_instance_outlives_its_member" COVERS ${cloud})
 host_suite(cloud encrypted cloud ThreeMembers "encrypted_disks" COVERS ${cloud})
 
 host_suite(ovn packets ovn OvnTest "real_packets the_manuals_setup_with_debians_services" COVERS ${ovn})

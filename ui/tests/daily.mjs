@@ -233,7 +233,7 @@ scene("a question in a console's log gets no answer", async () => {
   await shows(page.locator(".xterm-rows"), "where");
   await page.locator(".xterm").click();
   await page.keyboard.type("x");
-  await eventually(() => sent.includes("x"), "the key is sent");
+  await eventually(() => assert.ok(sent.includes("x")));
   assert.deepEqual(sent, ["x"]);
 });
 
