@@ -3,6 +3,7 @@
 import dataclasses
 
 from model.effects import Effect
+from model.kinds import KINDS
 from model.memory import CROWDED
 from model.refs import Ref, is_true
 from model.state import COPIES, HOLDERS
@@ -212,11 +213,12 @@ class SharesDisk(Effect):
 
 
 class LeavesStack(Effect):
-    """The user's file no longer attaches the disks of these instances, unless a later SharesDisk says so."""
+    """The user's file no longer attaches the disks of these instances, unless a later SharesDisk says so. Those attached by hand stay."""
 
     def remember(self, change):
         for instance in change.after.below(self.ref):
-            change.memory.shared_disks.pop(instance.key, None)
+            by_hand = {disk.get("path") for name, disk in instance.writable_disks().items() if name in KINDS["device"].names}
+            change.memory.shared_disks[instance.key] = change.memory.shared_disks.get(instance.key, set()) & by_hand
 
 
 class FillsPool(Effect):

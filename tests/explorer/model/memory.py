@@ -103,8 +103,17 @@ class Memory:
                 source = parent and change.old.get(parent.key)
             if not source or (copy.type == "backup" and copy.key in self.instants):  # a new job can list the backups of a deleted one
                 continue
+            if source.is_replica and copy.type.endswith("snapshot"):
+                self.instants[copy.key] = self._instant_of_original(copy, change)
+                continue
             if copy.body.get("reason") == "overwritten":
                 is_known = [each.has_succeeded for each in change.executions] == [True]
             else:
                 is_known = len(change.executions) == 1 or not any(effect.gives_up(source, change) for effect in replaced)
             self.instants[copy.key] = self.instant_of(source, change) if is_known else None
+
+    def _instant_of_original(self, snapshot, change):
+        """A replica's snapshot is a copy of one on the other server, also if the run that has sent it has failed."""
+        originals = [each for each in change.before.of_type(snapshot.type)
+                     if (each.ref.path, each.body["created_at"]) == (snapshot.ref.path, snapshot.body["created_at"])]
+        return self.instants.get(originals[0].key) if len(originals) == 1 else None

@@ -8,6 +8,7 @@ from model.refs import owner_of
 LACKS_SPACE = re.compile(r"No space left|free space|too full|quota exceeded", re.IGNORECASE)
 IS_MISSING = re.compile(r"not found|does not exist|no longer exist", re.IGNORECASE)
 IS_EVACUATED = re.compile(r'"(\w+)" is evacuated')
+IS_ELSEWHERE = re.compile(r'Storage volume "([^"]+)" is on cluster member "(\w+)"')
 IS_TAKEN = re.compile(r"already (in use|used)", re.IGNORECASE)
 
 
@@ -21,6 +22,8 @@ def excuses_restore(refusal, copy, source, place, session):
         return any(is_missing(name, *place, session.state) for name in session.memory.names if has_word(refusal, name))
     if copy.type != "archive":
         return False
+    if found := IS_ELSEWHERE.search(refusal):  # an import cannot leave out a disk
+        return any((each.ref.name, each.host) == found.groups() and each.host != place[0] for each in session.state.of_type("storage_volume"))
     if "same driver" in refusal:
         return (source.ref.site, source.pool) in session.memory.new_pools
     return bool(IS_TAKEN.search(refusal)) and any(device.get("path") != "/" for device in source.body.get("devices", {}).values())
