@@ -1,6 +1,7 @@
 """Clouds on a host with systemd, Debian's units of Open vSwitch and OVN, and the kernel's RBD, CephFS and datapath."""
 
 import json
+import re
 import shlex
 import subprocess
 import time
@@ -20,7 +21,7 @@ NETWORK = {"lan.netdev": "[NetDev]\nName=lan\nKind=dummy",
 PRESEED = {"initiator_address": ADDRESS, "session_passphrase": "one two three", "ceph": {"cephfs": True}, "ovn": OVN,
            "systems": [{"name": "m1", "address": ADDRESS, "ovn_uplink_interface": "ext", "storage": {"local": {"path": "/dev/vdc"}, "ceph": [{"path": "/dev/vdd"}]}}]}
 # Only the servers: the daemon also runs short-lived clients with the cloud's keys.
-SERVICES = "pgrep --list-name --full '^/usr/s?bin/(ceph-|ovn-northd|ovsdb-server).*=/var/lib/troupe/cloud/' || true"
+SERVICE = re.compile(r"^ *(\d+) +(\d+) (\S+) +/usr/s?bin/(?:ceph-|ovn-northd|ovsdb-server).*=/var/lib/troupe/cloud/", re.MULTILINE)
 
 
 def write_newer_release(packages, repository):
@@ -54,8 +55,10 @@ class WithSystemd(RealHostTest):
         return json.loads(self.troupe(f"query '{path}'"))
 
     def services(self):
-        """Pairs of a PID and a program."""
-        return {tuple(line.split()) for line in self.host.run(SERVICES).splitlines()}
+        """Pairs of a PID and a program. A server's child has its command line until it executes another program, and is left out."""
+        found = SERVICE.findall(self.host.run("ps -eww -o pid=,ppid=,comm=,args="))
+        pids = {pid for pid, _, _ in found}
+        return {(pid, program) for pid, parent, program in found if parent not in pids}
 
     def await_success(self, script):
         def succeeds():
