@@ -1,12 +1,14 @@
 """What the explorer keeps from earlier steps: above all, what each copy must restore to."""
 
 import dataclasses
+import re
 
 from model.refs import Ref
 from model.state import HOLDERS
 from world.records import Log
 
 REFERRED_TYPES = ("profile", "network", "network_acl", "placement_group", "project", "storage_pool", "storage_volume")
+BLAMES_REPOSITORY = re.compile(r"repository(?! has no backup)", re.IGNORECASE)
 CROWDED = 0.8  # the trash gives way at 90 %, as the file system counts them
 
 
@@ -84,7 +86,7 @@ class Memory:
         self.new_pools |= {(pool.ref.site, pool.ref.name) for pool in change.resources_that_are("created", "storage_pool")}
         for execution in change.executions:
             job = Ref(execution.command.site, f"backup-jobs/{execution.command.fields.get('job')}")
-            if job in self.damaged_jobs and not execution.has_succeeded and "repository" in execution.text.lower():
+            if job in self.damaged_jobs and not execution.has_succeeded and BLAMES_REPOSITORY.search(execution.text):
                 self.damaged_jobs[job] = True
         for _, effect in change.certain_effects():
             effect.remember(change)
