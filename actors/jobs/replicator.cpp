@@ -167,10 +167,13 @@ outcome<void> replicator::replicate(const source_instance& of, const std::string
   return done;
 }
 
+// A volume stays of the instant of its writer's root disk, so an instance that only reads it does not pull it again.
 outcome<void> replicator::pull_all(const source_instance& of, const replica_state& state, const remote_view& from) {
   for (const auto& volume : volumes_of(of)) {
+    if (!volume.is_writable && pulled_with_writer_.contains(volume.key())) continue;
     bool is_omitted = from.omitted.contains(volume.source_pool + '/' + volume.replica.name);
     if (!run_.is_dry) TRY(pull_volume(of, volume, is_omitted ? remote_view{} : from));
+    if (volume.is_writable) pulled_with_writer_.insert(volume.key());
     run_.report({"Storage volume " + volume.replica.key(), "replicate", id_on_source(volume.url),
                  is_omitted ? "not from the same instant as its instance, because another member has it" : ""});
   }

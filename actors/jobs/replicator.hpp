@@ -106,7 +106,8 @@ private:
   config_map source_ids_;                                     // by URL
   config_map former_keys_;                                    // of the replicas that a dry run would rename
   std::set<std::string> deleted_;
-  mutable std::set<record_key> trashed_; // by this run; one must not push another out of the trash
+  std::set<std::string> pulled_with_writer_; // the keys of volumes, in this run
+  mutable std::set<record_key> trashed_;     // by this run; one must not push another out of the trash
 };
 
 } // namespace troupe

@@ -146,6 +146,19 @@ class Replication(Pair):
         self.assertIn("no space for the temporary copy", self.refusal())
         self.assertEqual(counters("plain"), before)
 
+    def test_a_volume_stays_of_its_writers_instant_when_another_instance_reads_it(self):
+        count = "while i=$((i + 1)); do for f in /data/file /root/a; do printf %09d $i 1<>$f; done; usleep 2000; done"
+        writer, reader = self.name("ledger-1"), self.stopped("ledger-2")
+        self.near.lxc("launch", "busybox", writer)
+        self.attach_new_volume(writer, "ledger", "")
+        self.near.troupe("config", "device", "add", reader, "ledger", "disk", "pool=default", "source=ledger", "path=/data", "readonly=true")
+        self.near.exec(writer, "sh", "-c", f"setsid sh -c '{count}' >/dev/null 2>&1 </dev/null &")
+        self.job("ledger-*")
+        self.replicate()
+        on_volume, on_root = int(self.volume_file(self.far, "ledger").read_text()), int(self.read(writer, "root/a"))
+        self.assertIn(on_volume - on_root, (0, 1))
+        self.assertEqual(self.far.get(f"/1.0/instances/{reader}")["devices"]["ledger"]["source"], "ledger")
+
     def test_a_protected_instance_is_refreshed_only_from_its_original(self):
         original, other, copy = self.stopped("original"), self.stopped("other", "unrelated"), self.name("copy")
         self.near.troupe("copy", original, "unnamed")
