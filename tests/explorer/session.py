@@ -174,7 +174,9 @@ class Session:
         return [site for site in self.setting.sites if self.world.hosts[site].is_on]
 
     def have_all_guests_started(self):
-        guests = {(guest.project, guest.instance) for guest in self.world.witness.running() if guest.run}
+        """A VM can take seconds from its start to its first record, and would have no data to lose in the next step."""
+        started = self.world.witness.writers() if self.world.has_vms else self.world.witness.running()
+        guests = {(guest.project, guest.instance) for guest in started if guest.run}
         instances = [each for site in self.sites_on() for each in self.observer.api(site).get("/1.0/instances?recursion=1&all-projects=true")]
         return all((each["project"], each["name"]) in guests for each in instances if each["status"] == "Running" and not self.is_off(each["location"]))
 

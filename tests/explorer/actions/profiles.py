@@ -14,7 +14,8 @@ changing_actions("profiles", "instance", profile_add="profile add {instance} {pr
 
 @action("profiles", "profile assign {instance} default,{profile}")
 def profile_assign(command):
-    return [Sets(command.ref("instance"), ("profiles",), ["default", command["profile"]])]
+    """A comma at the end of the list names no profile."""
+    return [Sets(command.ref("instance"), ("profiles",), [name for name in ("default", command["profile"]) if name])]
 
 
 @action("profiles", "profile copy {profile} {target:new_profile}", "--target-project {target_project}")

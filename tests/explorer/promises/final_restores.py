@@ -52,14 +52,17 @@ def job_of(backup):
 
 
 def is_promised(backup, session):
-    """After the world has damaged a repository, its backups count only if the product has seen that and still calls them OK."""
+    """After the world has damaged a repository, its backups count only if the product has seen that and still calls them OK.
+
+    A resource that has a replica is OK for that alone."""
     job = job_of(backup)
     if job not in session.memory.damaged_jobs:
         return True
     if not session.memory.damaged_jobs[job]:
         return False
     statuses = session.observer.api(job.site).get("/1.0/backup-status?volumes=true&all-projects=true")
-    return any(each["id"] == backup.body["resource_id"] and each["state"] == "ok" and each["jobs"] == [job.name] for each in statuses)
+    only_in_this_job = [each for each in statuses if each["jobs"] == [job.name] and not each.get("replicas")]
+    return any(each["id"] == backup.body["resource_id"] and each["state"] == "ok" for each in only_in_this_job)
 
 
 def without(devices):

@@ -65,6 +65,10 @@ class Witness:
     def running(self):
         return [guest for guest in list(self.guests) if not guest.has_ended]
 
+    def writers(self):
+        """The running guests that have synced a record."""
+        return {self.segments[name].guest for name in list(self.synced)} & {*self.running()}
+
     def _find_guests(self):
         """A guest writes nothing until it is found, so the pause between two scans hides no record."""
         while True:
