@@ -96,7 +96,7 @@ class Prunes(Effect):
 
 @dataclasses.dataclass(frozen=True)
 class RunsImage(CreatesApplication):
-    """A running service has the image of its file."""
+    """A service that gets the settings of its file has its image too."""
 
     image: str = ""
 
@@ -109,8 +109,12 @@ class RunsImage(CreatesApplication):
             yield f"{self.ref} does not exist"
         elif not instance.is_application and any("keeps its image" in each.text for each in change.executions):
             return  # a system container is adopted as it is
-        elif instance.config.get("image.oci.reference") != self.image and any(each.resource.key == instance.key for each in change.differences):
+        elif instance.config.get("image.oci.reference") != self.image and self._has_new_settings(instance, change):
             yield f"{self.ref} is changed, but has the image {instance.config.get('image.oci.reference')} instead of {self.image}"
+
+    @staticmethod
+    def _has_new_settings(instance, change):
+        return any(each.resource.key == instance.key and each.what in ("created", "updated") for each in change.differences)
 
 
 def shares(instance, paths):
@@ -127,7 +131,7 @@ def document_effects(command, document):
 
 
 def stack_effects(command, stack):
-    yield LeavesStack(command.ref("instance", instance=f"{stack['name']}-*"))
+    yield from (LeavesStack(command.ref("instance", instance=f"{stack['name']}-{name}")) for name in stack["services"])
     yield Changes(command.at("storage-pools/*/volumes/*"))
     for name, service in stack["services"].items():
         instance = command.ref("instance", instance=service.get("container_name", f"{stack['name']}-{name}"))

@@ -213,7 +213,7 @@ class SharesDisk(Effect):
 
 
 class LeavesStack(Effect):
-    """The user's file no longer attaches the disks of these instances, unless a later SharesDisk says so. Those attached by hand stay."""
+    """The user's file no longer attaches the disks of this instance, unless a later SharesDisk says so. Those attached by hand stay."""
 
     def remember(self, change):
         for instance in change.after.below(self.ref):

@@ -4,12 +4,14 @@ import collections
 import contextlib
 import dataclasses
 import json
+import os
 import urllib.parse
 
 from model.refs import Ref
 from model.state import Content, Resource, State
 from world import vms
 from world.api import Unavailable
+from world.host import STATE_DIRECTORY
 from world.records import Log
 from world.system import SetUpError
 
@@ -153,7 +155,15 @@ class Observer:
         for pool in state.of_type("storage_pool"):
             for host in state.hosts_on:
                 if self.setting.site_of(host) == pool.ref.site:
-                    with contextlib.suppress(Unavailable, ZeroDivisionError):
-                        space = self.api(host).get(pool.ref.url("/resources"))["space"]
-                        found[host, pool.ref.name] = space["used"] / space["total"]
+                    with contextlib.suppress(Unavailable, ZeroDivisionError, FileNotFoundError):
+                        found[host, pool.ref.name] = self._fullness_of(pool, self.world.hosts[host])
         return found
+
+    @staticmethod
+    def _fullness_of(pool, host):
+        """A small btrfs can have no space available while a quarter of it is unused."""
+        if pool.body["driver"] == "btrfs":
+            space = os.statvfs(f"/proc/{host.pid}/root{STATE_DIRECTORY}/storage-pools/{pool.ref.name}")
+            return 1 - space.f_bavail / space.f_blocks
+        space = host.api.get(pool.ref.url("/resources"))["space"]
+        return space["used"] / space["total"]

@@ -18,11 +18,11 @@ def at_the_end(session):
     backups = latest_backups(session)
     if not backups or session.setting.is_cluster or {*session.script.drivers} & {*OUTSIDE_THE_HOST}:
         return  # the pools that it would create are still in use
-    job = session.state.resources[job_of(backups[-1])]
+    job, former_host = session.state.resources[job_of(backups[-1])], backups[-1].body["host"]
     with session.world.empty_host() as host:
-        outcome = recover(host, job, backups[-1].body["host"], session)
+        outcome = recover(host, job, former_host, session)
         entries = {entry["id"]: entry for entry in host.api.get("/1.0/ids?all-projects=true")}
-        for backup in [each for each in backups if job_of(each) == job.ref]:
+        for backup in [each for each in backups if (job_of(each), each.body["host"]) == (job.ref, former_host)]:
             if entry := entries.get(backup.body["resource_id"]):
                 session.count("recovered on an empty host")
                 content = session.observer.content_of(Ref(host.name, path_of(entry["url"]), entry["project"]))
