@@ -241,14 +241,12 @@ outcome<void> move_away(const invocation& call, const interrupt& stop, const cop
   if (instance.value("status", "") != "Stopped" && !live && !restarts)
     return fail(fault::wrong_state,
                 plan.source + " must be stopped before it moves to another server: troupe stop " + call.text("SOURCE"));
-  auto config = instance.value("expanded_config", json::object());
-  if (auto kept = config.value("security.protection.delete", ""); kept == "true" || kept == "1")
-    return fail(fault::wrong_state, plan.source + " is protected by security.protection.delete, so it cannot be moved");
+  TRY(check_movable(plan.source, instance.value("expanded_config", json::object())));
   auto options = json::object();
   if (live || restarts) options[live ? "live" : "stop_late"] = true;
   TRY(copy(call, stop, plan, instance, true, options));
   if (restarts) TRY(start_moved(stop, plan));
-  return delete_instance(plan.from, stop, plan.source, "Deleting the source instance");
+  return as_end_of_move(delete_instance(plan.from, stop, plan.source, "Deleting the source instance"));
 }
 
 outcome<void> rename_snapshot(const invocation& call, const interrupt& stop, const copy_plan& plan) {

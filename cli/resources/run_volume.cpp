@@ -138,8 +138,9 @@ outcome<void> move_to_server(const invocation& call, const route& both) {
   auto source = TRY(read_resource(both.from));
   if (auto users = source.value("used_by", json::array()); !users.empty())
     return fail(fault::in_use, "The storage volume is still in use by " + users[0].get<std::string>());
+  TRY(check_movable(both.from.name, source.value("config", json::object())));
   TRY(copy_to_server(call, both, {}, json::object()));
-  return request_change(both.from, "DELETE", nullptr);
+  return as_end_of_move(request_change(both.from, "DELETE", nullptr));
 }
 
 outcome<void> move_to_member(const route& both) {

@@ -2,6 +2,7 @@
 
 #include "cli/base/interrupt.hpp"
 #include "cli/tasks/task.hpp"
+#include "messages/config_map.hpp"
 #include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
@@ -89,6 +90,17 @@ outcome<void> copy_between(const remote& from, const remote& to, const interrupt
 outcome<void> copy_between(const remote& from, const std::string& name, const remote& to, const interrupt& stop,
                            const json& wanted, const std::string& mode, const json& options) {
   return copy_between(from, to, stop, {name, path_of(name), "/1.0/instances", wanted, options}, mode);
+}
+
+outcome<void> check_movable(const std::string& name, const nlohmann::json& config) {
+  if (!is_true(config.value("security.protection.delete", ""))) return {};
+  return fail(fault::wrong_state, name + " is protected by security.protection.delete, so it cannot be moved");
+}
+
+outcome<void> as_end_of_move(outcome<void> deleted) {
+  if (deleted) return {};
+  return fail(deleted.error().code,
+              "The copy on the other server is complete, but the source is not deleted: " + deleted.error().message);
 }
 
 } // namespace troupe

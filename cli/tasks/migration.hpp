@@ -23,4 +23,9 @@ outcome<void> copy_between(const remote& from, const remote& to, const interrupt
 outcome<void> copy_between(const remote& from, const std::string& name, const remote& to, const interrupt& stop,
                            const nlohmann::json& wanted, const std::string& mode, const nlohmann::json& options);
 
+/// A move to another server is a copy, after which the source is deleted. Refuses if `config` forbids the deletion.
+outcome<void> check_movable(const std::string& name, const nlohmann::json& config);
+/// The result of that deletion. Its error says that both servers have the data now.
+outcome<void> as_end_of_move(outcome<void> deleted);
+
 } // namespace troupe

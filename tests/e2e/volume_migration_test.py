@@ -9,6 +9,7 @@ import unittest
 
 from cluster_e2e import ClusterTest
 from driver_cases import VOLUMES, disk_content
+from https_e2e import Client
 from pair_e2e import Pair
 from troupe_e2e import BIN, DaemonTest, eventually, run
 from volume_migration_cases import IDMAP, MODES, LxdVolumeExchange, Volumes
@@ -104,6 +105,29 @@ class DirToBtrfs(BetweenDaemons, Pair):
         self.troupe("move", f"near:default/{name}", f"far:default/{moved}")
         self.assert_history_arrived("far", moved)
         self.assertEqual(self.near.request("GET", f"{VOLUMES}/{name}")[0], 404)
+
+    def test_our_client_does_not_begin_to_move_what_is_protected(self):
+        volume, instance = self.with_history(), self.name("protected")
+        self.near.lxc("init", "--empty", instance)
+        for noun, name, url in ((["storage", "volume"], f"default/{volume}", f"{VOLUMES}/{volume}"), ([], instance, f"/1.0/instances/{instance}")):
+            with self.subTest(name):
+                self.near.outcome("PATCH", url, {"config": {"security.protection.delete": "yes"}})
+                self.addCleanup(self.near.outcome, "PATCH", url, {"config": {"security.protection.delete": "no"}})
+                refused = run(BIN / "troupe", *noun, "move", f"near:{name}", f"far:{name}", env=self.client.env, check=False)
+                self.assertIn("is protected by security.protection.delete", refused.stderr)
+                self.assertEqual([daemon.request("GET", url)[0] for daemon in self.daemons], [200, 404])
+
+    def test_a_move_that_may_not_delete_its_source_names_the_copy(self):
+        name, client = self.with_history(), Client(self.folder)
+        self.near.troupe("auth", "group", "create", "editors")
+        for entitlement in ("viewer", "can_edit_storage_volumes"):
+            self.near.troupe("auth", "group", "permission", "add", "editors", "project", "/1.0/projects/default", entitlement)
+        client.lxc("remote", "add", "near", self.near.troupe("auth", "identity", "create", "tls/editor", "--groups", "editors").stdout.split()[-1])
+        self.join(client, "far", self.far)
+        refused = run(BIN / "troupe", "storage", "volume", "move", f"near:default/{name}", f"far:default/{name}", env=client.env, check=False)
+        self.assertIn("The copy on the other server is complete, but the source is not deleted", refused.stderr)
+        for server in self.servers:
+            self.assert_history_arrived(server, name)
 
     def test_our_client_copies_an_instance_in_the_same_way(self):
         name = self.name("ours")
