@@ -121,6 +121,10 @@ class Command:
         return self.at(KINDS[kind].path.format(**self.fields | fields))
 
     def target(self, kind):
-        """The second resource of a copy or a rename. The fields `target`, `remote`, `target_project` and `target_pool` name it."""
-        fields = {KINDS[kind].fields[-1]: self["target"], "pool": self.fields.get("target_pool", self.fields.get("pool"))}
+        """The second resource of a copy or a rename. The fields `target`, `remote`, `target_project` and `target_pool` name it.
+
+        On another server, it has the name of the first unless it gets one."""
+        own = KINDS[kind].fields[-1]
+        name = self["target"] or (self[own] if "remote" in self.fields else "")
+        fields = {own: name, "pool": self.fields.get("target_pool", self.fields.get("pool"))}
         return self.at(KINDS[kind].path.format(**self.fields | fields), self.fields.get("remote"), self.fields.get("target_project"))

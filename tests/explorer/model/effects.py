@@ -73,6 +73,10 @@ class Has(Effect):
     def imagine(self, sketch):
         sketch.add(self.ref)
 
+    def allows(self, difference, change):
+        """The definition of a cluster group has its members, and they list their groups."""
+        return super().allows(difference, change) or (self.ref.path.startswith("cluster/groups/") and difference.field == ("groups",))
+
     def unmet(self, change):
         if self.ref not in change.after.resources:
             return [f"{self.ref} does not exist"]

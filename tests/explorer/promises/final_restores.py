@@ -7,7 +7,7 @@ import contextlib
 from model.change import Finding
 from model.refs import Ref, is_true
 from promises.copies_restore import check_opened_store
-from promises.outside_causes import excuses_restore, lacks_space
+from promises.outside_causes import excuses_restore, lacks_space, names_evacuated_member
 from world import vms
 from world.api import Unavailable
 from world.settings import BYSTANDER, container_image, import_container_image
@@ -156,7 +156,7 @@ def read_by_guest(ref, session):
     except Unavailable as refusal:
         session.count("reads refused")
         is_late_autostart = session.memory.has_booted and "already running" in str(refusal)
-        if not is_late_autostart and not lacks_space(str(refusal), session.memory):
+        if not is_late_autostart and not lacks_space(str(refusal), session.memory) and not names_evacuated_member(str(refusal), session.state):
             yield Finding(2, "start-refused", f"no guest starts with {ref}: {refusal!s:.300}")
     else:
         within(3 * session.world.boot_seconds, lambda: opened() or is_locked())

@@ -7,7 +7,7 @@ from model.refs import owner_of
 
 LACKS_SPACE = re.compile(r"No space left|free space|too full|quota exceeded", re.IGNORECASE)
 IS_MISSING = re.compile(r"not found|does not exist|no longer exist", re.IGNORECASE)
-IS_EVACUATED = re.compile(r'"(\w+)" is evacuated')
+IS_EVACUATED = re.compile(r'(\w+)\\?" is evacuated')  # also in JSON
 IS_ELSEWHERE = re.compile(r'Storage volume "([^"]+)" is on cluster member "(\w+)"')
 IS_TAKEN = re.compile(r"already (in use|used)", re.IGNORECASE)
 
@@ -16,8 +16,8 @@ def excuses_restore(refusal, copy, source, place, session):
     """`source` is the holder as it was when it was copied. `place` is the site and the project of the restore."""
     if lacks_space(refusal, session.memory) or is_on_lost_member(copy, session.state):
         return True
-    if member := IS_EVACUATED.search(refusal):
-        return any(each.ref.name == member[1] and each.body["status"] == "Evacuated" for each in session.state.of_type("cluster_member"))
+    if IS_EVACUATED.search(refusal):
+        return names_evacuated_member(refusal, session.state)
     if IS_MISSING.search(refusal):
         return any(is_missing(name, *place, session.state) for name in session.memory.names if has_word(refusal, name))
     if copy.type != "archive":
@@ -31,6 +31,10 @@ def excuses_restore(refusal, copy, source, place, session):
 
 def lacks_space(refusal, memory):
     return memory.has_filled and bool(LACKS_SPACE.search(refusal))
+
+
+def names_evacuated_member(refusal, state):
+    return any(each.ref.name in IS_EVACUATED.findall(refusal) and each.body["status"] == "Evacuated" for each in state.of_type("cluster_member"))
 
 
 def is_missing(name, site, project, state):
