@@ -105,7 +105,7 @@ class Session:
         return Command.read(variables.expanded(line, self), self.setting.site_of(line.user), self.state)
 
     def execute_with_both_clients(self, command):
-        if not clients.is_comparable(command.words):
+        if not clients.is_comparable(command):
             return []
         theirs = self.execute(dataclasses.replace(command, program="lxc", user="b", site="b"), is_alone=False)
         if clients.UNKNOWN_TO_LXC.search(theirs.outcome.text):

@@ -114,6 +114,8 @@ class Sets(Effect):
         if self.field[-1].startswith("volatile.") or self.field[-1].endswith(SECRET_KEYS):
             return []
         found = fields_of(change.after.resources[self.ref].body).get(self.field)
+        if self.value is None and found == "none" and self.field[-1] in ("ipv4.address", "ipv6.address"):
+            return []  # a network shows this default
         return [f"{self.ref} {problem}" for problem in missing_parts(self.value, found, "." + ".".join(self.field))]
 
     def allows(self, difference, change):

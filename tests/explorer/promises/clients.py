@@ -16,11 +16,14 @@ OWN_VALUES = re.compile(r".*_at|source|target|core\.https_address|ipv[46]\.addre
 RELEASED_DIFFERENCES = [
     r"file push [^-]\S* \S+/srv$",  # a directory as the target, without a slash
     r"publish .*--reuse",
+    r"image alias create",  # its action names the image by an alias
 ]
 
 
-def is_comparable(words):
-    return not any(re.match(pattern, " ".join(words)) for pattern in RELEASED_DIFFERENCES)
+def is_comparable(command):
+    """Two servers that choose a name for an instance choose different ones."""
+    is_unnamed = command.leaves_name_to_server and command.words[0] in ("launch", "create", "copy")
+    return not is_unnamed and not any(re.match(pattern, " ".join(command.words)) for pattern in RELEASED_DIFFERENCES)
 
 
 def after_step(change):
