@@ -1,6 +1,7 @@
 #include "actors/archives/recovery.hpp"
 
 #include "actors/archives/lost_things.hpp"
+#include "actors/archives/lost_trash.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/operations/actor_fibers.hpp"
@@ -314,6 +315,7 @@ outcome<recovery_plan> plan_alone(const services& with, const wanted_pools& pool
     found.left.push_back(problem);
   }
   append(found, find_in_recorded(with, recorded));
+  drop_deleted_references(with.db.read(), found);
   auto& lost = found.lost;
   recovery_plan out;
   out.pools = std::move(fresh.posts);
@@ -381,6 +383,7 @@ outcome<void> recover_all(const services& with, const wanted_pools& pools, const
          run_operation_and_wait(with, role::pools, recover_pool{{pool, head}}));
   auto found = TRY(run_blocking(
       *with.long_work, [&]() -> outcome<found_things> { return find_in_recorded(with, recorded_pools(with)); }));
+  drop_deleted_references(with.db.read(), found);
   auto all = needs_of(with.db.read(), found.lost);
   for (auto& [name, project] : all.projects)
     note("Project \"" + name + '"', recover_resource(with, head, "project", project));

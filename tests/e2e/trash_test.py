@@ -2,13 +2,14 @@
 
 import json
 import os
+import re
 import shutil
 import unittest
 
 from driver_cases import INSTANCES, MIB, VOLUMES, Api
 from https_e2e import HttpsTest
 from identities import Identity
-from troupe_e2e import eventually, run
+from troupe_e2e import Daemon, eventually, run
 
 
 class Trash(Api, HttpsTest):
@@ -251,6 +252,31 @@ class Trash(Api, HttpsTest):
         self.daemon.troupe("recover", "--auto")
         self.daemon.troupe("trash", "empty", "--yes")
         self.assert_history(name, "one", "now")
+
+    def test_entries_that_refer_to_deleted_resources_do_not_hold_up_a_recovery(self):
+        daemon = Daemon("dir")
+        self.addCleanup(lambda: self.assertEqual(daemon.close(), []))
+        daemon.start().set_up().add_busybox()
+        network = f"gone{os.getpid()}"
+        for words in (f"network create {network} ipv4.address=none ipv6.address=none", "profile create extra", "storage volume create default data",
+                      "create busybox live", "create busybox former --profile default --profile extra", f"network attach {network} former eth1",
+                      "storage volume attach default data former data /data", "snapshot former one", "file push - former/root/file",
+                      "delete former --trash", f"network delete {network}", "profile delete extra", "storage volume delete default data"):
+            daemon.troupe(*words.split(), stdin="kept" if words.startswith("file push") else None)
+        instance = f"trash-{daemon.get('/1.0/trash?recursion=1')[0]['id']}"
+        daemon.stop()
+        daemon.start()  # it brings all labels up to date
+        labels = daemon.dir / "storage-pools/default/.labels"
+        eventually(lambda: [label.read_text().count(network) for label in labels.rglob(f"*{instance}*")] == [1], "a label without the network's record")
+        daemon.stop()
+        shutil.rmtree(daemon.dir / "database")
+        daemon.start()
+
+        said = daemon.troupe("recover", "--auto").stdout
+        self.assertEqual(re.findall(r'(\w+ "\w+") of the container .*deleted resource', said), ['Device "data"', 'Device "eth1"', 'Profile "extra"'])
+        self.assertEqual(daemon.get("/1.0/instances"), ["/1.0/instances/live", f"/1.0/instances/{instance}"])
+        self.assertEqual(daemon.troupe("file", "pull", f"{instance}/root/file", "-").stdout, "kept")
+        self.assertEqual(daemon.get(f"/1.0/instances/{instance}/snapshots"), [f"/1.0/instances/{instance}/snapshots/one"])
 
     def test_a_tenant_reaches_only_its_own_entries(self):
         self.must("POST", "/1.0/projects", {"name": "shop"})

@@ -1,0 +1,76 @@
+#include "actors/archives/lost_trash.hpp"
+
+#include "actors/records/project_homes.hpp"
+#include "actors/records/trash_records.hpp"
+#include "actors/records/volume_records.hpp"
+
+#include <algorithm>
+
+namespace troupe {
+namespace {
+
+template <class Spec>
+bool has_spec_named(const std::vector<message<Spec>>& specs, std::string_view name) {
+  return std::ranges::any_of(
+      specs, [&](const auto& each) { return each.read([&](auto spec) { return view(spec.getName()) == name; }); });
+}
+
+bool uses_deleted_network(const snapshot& records, const lost_thing& entry, const config_map& device) {
+  auto name = get(device, "network");
+  return get(device, "type") == "nic" && !name.empty() && !has_spec_named(entry.networks, name) &&
+         !records.get(table::networks, in_project("default", name));
+}
+
+bool uses_deleted_volume(const snapshot& records, const lost_thing& entry, const config_map& device,
+                         const std::vector<lost_thing>& lost) {
+  if (!is_custom_disk(device)) return false;
+  auto volume = volume_of_disk(records, entry.project, device);
+  auto is_it = [&](const lost_thing& each) {
+    return each.custom && each.pool == volume.pool && each.name == volume.name &&
+           (each.project == entry.project || each.project == "default");
+  };
+  return !records.get(table::custom_volumes, volume.key()) && !std::ranges::any_of(lost, is_it);
+}
+
+bool is_deleted_profile(const snapshot& records, const lost_thing& entry, const std::string& name) {
+  return name != "default" && !has_spec_named(entry.profiles, name) &&
+         !records.get(table::profiles, in_project(home_of(records, entry.project, feature::profiles), name));
+}
+
+/// Returns the titles of the devices and profiles that it has removed.
+std::vector<std::string> drop_references_of(lost_thing& entry, const snapshot& records,
+                                            const std::vector<lost_thing>& lost) {
+  auto index = *entry.instance;
+  auto devices = index.what.instance.read([](auto spec) { return to_map(spec.getDevices()); });
+  auto profiles = index.what.instance.read([](auto spec) { return to_vector(spec.getProfiles()); });
+  std::vector<std::string> dropped;
+  std::erase_if(devices, [&](const auto& each) {
+    const auto& [name, device] = each;
+    bool is_dropped = uses_deleted_network(records, entry, device) || uses_deleted_volume(records, entry, device, lost);
+    if (is_dropped) dropped.push_back("Device \"" + name + '"');
+    return is_dropped;
+  });
+  std::erase_if(profiles, [&](const auto& name) {
+    bool is_dropped = is_deleted_profile(records, entry, name);
+    if (is_dropped) dropped.push_back("Profile \"" + name + '"');
+    return is_dropped;
+  });
+  index.what.instance = changed(index.what.instance, [&](schema::InstanceSpec::Builder spec) {
+    fill(spec.initDevices(count(devices)), devices);
+    fill(spec.initProfiles(count(profiles)), profiles);
+  });
+  entry.instance = std::make_shared<const backup_index>(std::move(index));
+  return dropped;
+}
+
+} // namespace
+
+void drop_deleted_references(const snapshot& records, found_things& found) {
+  for (auto& it : found.lost) {
+    if (trash_id_in(it.name).empty() || !it.instance) continue;
+    for (const auto& title : drop_references_of(it, records, found.lost))
+      found.left.push_back(title + " of the " + it.title() + ": it refers to a deleted resource");
+  }
+}
+
+} // namespace troupe
