@@ -97,15 +97,16 @@ class Session:
 
     def execute_all(self, step):
         if self.setting.name == "two-clients":
-            return [execution for line in step for execution in self.execute_with_both_clients(self.read(line))]
+            return [execution for line in step for execution in self.execute_with_both_clients(line)]
         with concurrent.futures.ThreadPoolExecutor() as threads:
             return list(threads.map(lambda line: self.execute(self.read(line), is_alone=len(step) == 1), step))
 
     def read(self, line):
         return Command.read(variables.expanded(line, self), self.setting.site_of(line.user), self.state)
 
-    def execute_with_both_clients(self, command):
-        if not clients.is_comparable(command):
+    def execute_with_both_clients(self, line):
+        command = self.read(line)
+        if not clients.is_comparable(line, command):
             return []
         theirs = self.execute(dataclasses.replace(command, program="lxc", user="b", site="b"), is_alone=False)
         if clients.UNKNOWN_TO_LXC.search(theirs.outcome.text):

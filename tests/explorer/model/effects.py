@@ -200,6 +200,11 @@ class Becomes(Effect):
             if instance.status != self.status and not instance.is_fragile:
                 yield f"{instance.ref} is {instance.status}, not {self.status}"
 
+    def remember_possibly(self, change):
+        """After a crash, the start can wait for its turn in the boot order."""
+        if self.status == "Running" and change.is_interrupted:
+            change.memory.awaits_start |= {each.key for each in change.after.below(self.ref)}
+
     def _could_vanish(self, change):
         return any(guest.instance == self.ref.name and guest.has_stopped for guest in change.witness.guests)
 

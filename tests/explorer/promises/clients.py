@@ -20,8 +20,10 @@ RELEASED_DIFFERENCES = [
 ]
 
 
-def is_comparable(command):
-    """Two servers that choose a name for an instance choose different ones."""
+def is_comparable(line, command):
+    """Each server has its own bystander, and chooses another name for an instance."""
+    if "$BYSTANDER" in str(line):
+        return False
     is_unnamed = command.leaves_name_to_server and command.words[0] in ("launch", "create", "copy")
     return not is_unnamed and not any(re.match(pattern, " ".join(command.words)) for pattern in RELEASED_DIFFERENCES)
 

@@ -20,5 +20,6 @@ def is_attached_by_user(guest, mount_point, change):
     instance = change.instance_of(guest)
     if not instance:  # it has ended since
         return True
-    own_paths = {device.get("path") for device in instance.body["devices"].values()}
+    devices = change.new.get(instance.key, instance).body["devices"]  # a guest can report a collision in the step that detaches its disk
+    own_paths = {device.get("path") for device in devices.values()}
     return mount_point not in own_paths or mount_point in change.memory.shared_disks.get(instance.key, ())

@@ -6,7 +6,7 @@ from model.change import has_word
 from model.refs import owner_of
 
 LACKS_SPACE = re.compile(r"No space left|free space|too full|quota exceeded", re.IGNORECASE)
-IS_MISSING = re.compile(r"not found|does not exist|no longer exist", re.IGNORECASE)
+IS_MISSING = re.compile(r"not found|does not exist|no longer exist|has no volume", re.IGNORECASE)
 IS_EVACUATED = re.compile(r'(\w+)\\?" is evacuated')  # also in JSON
 IS_ELSEWHERE = re.compile(r'Storage volume "([^"]+)" is on cluster member "(\w+)"')
 IS_TAKEN = re.compile(r"already (in use|used)", re.IGNORECASE)

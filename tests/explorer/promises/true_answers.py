@@ -87,7 +87,7 @@ def happens_by_itself(difference, change):
     has_schedule = any(job.config.get("schedule") for job in change.after.of_type("replication_job"))
     if resource.ref.project.startswith("drill-") or resource.ref.name.startswith("drill-"):
         return True
-    if resource.ref.path == "profiles/default" and difference.what in ("created", "deleted"):  # it follows the project's features.profiles
+    if resource.ref.path == "profiles/default" and difference.what in ("created", "renamed", "deleted"):  # it follows its project
         return any(each.resource.ref.path == f"projects/{resource.ref.project}" for each in change.differences)
     if has_schedule and (resource.is_replica or (parent and parent.is_replica)):
         return True
