@@ -44,12 +44,11 @@ std::vector<std::string> drop_references_of(lost_thing& entry, const snapshot& r
   auto devices = index.what.instance.read([](auto spec) { return to_map(spec.getDevices()); });
   auto profiles = index.what.instance.read([](auto spec) { return to_vector(spec.getProfiles()); });
   std::vector<std::string> dropped;
-  std::erase_if(devices, [&](const auto& each) {
-    const auto& [name, device] = each;
-    bool is_dropped = uses_deleted_network(records, entry, device) || uses_deleted_volume(records, entry, device, lost);
-    if (is_dropped) dropped.push_back("Device \"" + name + '"');
-    return is_dropped;
-  });
+  for (auto& [name, device] : devices) {
+    if (!uses_deleted_network(records, entry, device) && !uses_deleted_volume(records, entry, device, lost)) continue;
+    device = {{"type", "none"}}; // it may have hidden a device of a profile, which stays hidden
+    dropped.push_back("Device \"" + name + '"');
+  }
   std::erase_if(profiles, [&](const auto& name) {
     bool is_dropped = is_deleted_profile(records, entry, name);
     if (is_dropped) dropped.push_back("Profile \"" + name + '"');

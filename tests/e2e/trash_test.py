@@ -259,7 +259,7 @@ class Trash(Api, HttpsTest):
         daemon.start().set_up().add_busybox()
         network = f"gone{os.getpid()}"
         for words in (f"network create {network} ipv4.address=none ipv6.address=none", "profile create extra", "storage volume create default data",
-                      "create busybox live", "create busybox former --profile default --profile extra", f"network attach {network} former eth1",
+                      "create busybox live", "create busybox former --profile default --profile extra", f"config device add former eth0 nic network={network}",
                       "storage volume attach default data former data /data", "snapshot former one", "file push - former/root/file",
                       "delete former --trash", f"network delete {network}", "profile delete extra", "storage volume delete default data"):
             daemon.troupe(*words.split(), stdin="kept" if words.startswith("file push") else None)
@@ -273,7 +273,7 @@ class Trash(Api, HttpsTest):
         daemon.start()
 
         said = daemon.troupe("recover", "--auto").stdout
-        self.assertEqual(re.findall(r'(\w+ "\w+") of the container .*deleted resource', said), ['Device "data"', 'Device "eth1"', 'Profile "extra"'])
+        self.assertEqual(re.findall(r'(\w+ "\w+") of the container .*deleted resource', said), ['Device "data"', 'Device "eth0"', 'Profile "extra"'])
         self.assertEqual(daemon.get("/1.0/instances"), ["/1.0/instances/live", f"/1.0/instances/{instance}"])
         self.assertEqual(daemon.troupe("file", "pull", f"{instance}/root/file", "-").stdout, "kept")
         self.assertEqual(daemon.get(f"/1.0/instances/{instance}/snapshots"), [f"/1.0/instances/{instance}/snapshots/one"])
