@@ -37,9 +37,10 @@ def promise_for(project):
 
 def check_answer(execution, change):
     outcome = execution.outcome
+    may_be_silent = change.is_interrupted or len(change.executions) > 1 or execution.command.fields.get("redirection") == "2>&-"
     if outcome.status == TIMED_OUT:
         yield Finding(4, "no-answer", "the command does not end")
-    elif outcome.status != 0 and not outcome.text.strip() and not change.is_interrupted and len(change.executions) == 1:
+    elif outcome.status != 0 and not outcome.text.strip() and not may_be_silent:
         yield Finding(4, "no-cause", f"the command ends with {outcome.status}, and names no cause")
     elif outcome.status == 0 and execution.command.leaves_name_to_server and len(change.executions) == 1:
         is_creation = any(type(effect) in (Creates, Copies) for effect in execution.effects)
