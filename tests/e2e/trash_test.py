@@ -261,11 +261,11 @@ class Trash(Api, HttpsTest):
         for words in (f"network create {network} ipv4.address=none ipv6.address=none", "profile create extra", "storage volume create default data",
                       "create busybox live", "create busybox former --profile default --profile extra", f"config device add former eth0 nic network={network}",
                       "storage volume attach default data former data /data", "snapshot former one", "file push - former/root/file",
-                      "delete former --trash", f"network delete {network}", "profile delete extra", "storage volume delete default data"):
+                      "delete former --trash", "profile delete extra", "storage volume delete default data", f"network delete {network}"):
             daemon.troupe(*words.split(), stdin="kept" if words.startswith("file push") else None)
         instance = f"trash-{daemon.get('/1.0/trash?recursion=1')[0]['id']}"
         daemon.stop()
-        daemon.start()  # it brings all labels up to date
+        daemon.start()  # it brings all labels up to date. One without the network is newer than all deletions
         labels = daemon.dir / "storage-pools/default/.labels"
         eventually(lambda: [label.read_text().count(network) for label in labels.rglob(f"*{instance}*")] == [1], "a label without the network's record")
         daemon.stop()
