@@ -24,6 +24,7 @@ class BridgeTest(NetworkTest):
     @classmethod
     def furnish(cls):
         super().furnish()
+        cls.daemon.lxc("network", "set", cls.bridge, f"ipv4.dhcp.ranges={cls.subnet}.2-{cls.subnet}.99")  # the machine outside takes .250
         cls.guest = Guest(cls.daemon, "a")
         cls.enterClassContext(Responder(cls.outside, "outside", 80))
         cls.enterClassContext(Responder(cls.guest, "a", 80))
@@ -204,7 +205,7 @@ class BridgeTest(NetworkTest):
             settings += (f"tunnel.t.local={self.daemon.ip}", f"tunnel.t.remote={OUTSIDE}")
         if self.outside.run("ip", "link", "add", "far", "type", *link.split(), check=False).returncode != 0:
             self.skipTest(f"the kernel has no {link}")
-        self.create(names=["tun"], settings=["ipv4.address=10.9.0.1/24", "ipv6.address=none", *settings])
+        self.create(names=["tun"], settings=["ipv4.address=10.9.0.1/24", "ipv4.dhcp.ranges=10.9.0.2-10.9.0.99", "ipv6.address=none", *settings])
         self.addCleanup(self.outside.ip, "link delete far")
         self.outside.ip("address add 10.9.0.250/24 dev far", "link set far up")
         with Guest(self.daemon, "b", "tun") as guest:

@@ -18,6 +18,11 @@ BLOCKED = "Another firewall blocks a network"
 
 
 class RepairTest(NetworkTest):
+    @classmethod
+    def furnish(cls):
+        super().furnish()
+        cls.daemon.lxc("network", "set", cls.bridge, f"ipv4.dhcp.ranges={cls.subnet}.100-{cls.subnet}.199")  # without the fixed and forged addresses
+
     def test_random_damage_under_traffic(self):
         traffic = self.enterContext(contextlib.closing(Traffic(self.daemon, self.outside)))
         uplink = self.host.links()["eth0"], self.host.run("ip", "route", "show", "default").stdout
