@@ -86,6 +86,8 @@ def lose_quorum(world, command):
     survivor, *others = world.hosts.values()
     if len(survivor.api.get("/1.0/cluster/members")) < len(world.hosts):
         return "a member was removed"
+    if all(host.is_lost for host in others):
+        return "the others are lost already"
     for host in others:
         if host.is_on:
             host.power_off()

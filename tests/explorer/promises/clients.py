@@ -17,6 +17,7 @@ RELEASED_DIFFERENCES = [
     r"file push [^-]\S* \S+/srv$",  # a directory as the target, without a slash
     r"publish .*--reuse",
     r"image alias create",  # its action names the image by an alias
+    r"storage volume rename \S+ \S*/",  # its action gives the snapshot's new name without the volume's
 ]
 
 

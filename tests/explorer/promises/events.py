@@ -31,12 +31,14 @@ def problem_of(difference, events, change):
         return None if any(action_of(event).endswith(("deleted", "removed", "restored")) for event in events) else "without an event"
     if difference.what == "status":
         return status_problem(new, events, change)
+    if difference.what == "renamed" and not is_own_name_changed(old, new):
+        return None
     current = [event for event in events if event.get("resource_version", 0) <= new.version or new.type == "trash_entry"]
     if not current or (difference.what == "updated" and new.version != old.version and not any(is_later(event, old) for event in events)):
         return "without an event"
     if action_of(current[-1]) == f"{new.type.replace('_', '-')}-deleted" and new.type != "trash_entry":
         return "but its last event is its deletion"
-    if difference.what == "renamed" and is_own_name_changed(old, new) and path_of(current[-1]["metadata"]["source"]) != new.ref.path:
+    if difference.what == "renamed" and path_of(current[-1]["metadata"]["source"]) != new.ref.path:
         return "but its last event has another name"
     return None
 

@@ -34,7 +34,9 @@ def lacks_space(refusal, memory):
 
 
 def names_evacuated_member(refusal, state):
-    return any(each.ref.name in IS_EVACUATED.findall(refusal) and each.body["status"] == "Evacuated" for each in state.of_type("cluster_member"))
+    """After a failure, a member stays in the middle of its evacuation or restore."""
+    named = [each for each in state.of_type("cluster_member") if each.ref.name in IS_EVACUATED.findall(refusal)]
+    return any(each.body["status"] in ("Evacuating", "Evacuated", "Restoring") for each in named)
 
 
 def is_missing(name, site, project, state):

@@ -96,6 +96,8 @@ def happens_by_itself(difference, change):
         return resource.type == "backup" or bool(resource.type.endswith("snapshot") and parent and parent.config.get("snapshots.schedule"))
     if difference.what == "location" and resource.type == "storage_volume" and resource.pool == POOLS[0]:
         return True  # a volume of the shared pool goes to the member that needs it
+    if difference.what == "location" and resource.type == "trash_entry" and resource.pool == POOLS[0]:
+        return not change.after.sees(resource.host)  # another member takes it over
     if difference.what in ("status", "location") and resource.type in HOLDERS:
         return is_unsteady(resource, change) or is_autostart(difference, change)
     return False
