@@ -7,6 +7,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/shared_pools.hpp"
+#include "actors/records/standby_copy.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "actors/storage/writable_disks.hpp"
@@ -76,11 +77,6 @@ bool is_excluded_by_its_users(const snapshot& records, const volume_place& where
       if (is_disk_of(records, effective.project, disk, where) && !is_excluded_disk(effective.config, name, disk))
         return false;
   return !users.empty();
-}
-
-template <class Reader>
-bool is_standby_copy(Reader spec) {
-  return spec.hasReplica() && !spec.getReplica().getFailedOver() && to_map(spec.getConfig()).contains(replica_job_key);
 }
 
 } // namespace

@@ -3,6 +3,7 @@
 #include "actors/instances/instance.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/project_homes.hpp"
+#include "actors/records/standby_copy.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "actors/trash/trash_access.hpp"
 #include "messages/try.hpp"
@@ -24,6 +25,11 @@ outcome<restore_target> target_in_place(const snapshot& records, schema::TrashEn
   if (now != std::tuple{project_of_entry(records, entry), text(entry.getPool()), text(entry.getLocation())})
     return fail(fault::wrong_state,
                 "It has moved to another project, pool or member since; restore the data under another name");
+  auto is_replica = [](auto r) { return is_standby_copy(r); };
+  if (of.first == table::instances ? spec_record::from_bytes(bytes).read(is_replica)
+                                   : volume_record::from_bytes(bytes).read(is_replica))
+    return fail(fault::wrong_state,
+                "It is a replica now, and its job would overwrite the data; restore the data under another name");
   return restore_target{std::get<0>(now), of.second.substr(of.second.rfind('/') + 1), of};
 }
 
