@@ -77,7 +77,38 @@ outcome<void> free_space(job_run& run, bool must_prune) {
   return run.change_state([&](auto state) { state.setPrunedDeletions(deletions); });
 }
 
+/// The latest backups, if they are from between the last recorded run and this one. A restored server has restarted,
+/// so only the first run of a daemon lists the repository for that.
+outcome<std::vector<stored_backup>> unrecorded_backups(job_run& run) {
+  const auto recorded_until =
+      std::max(run.job.created_at, run.state().read([](auto s) { return s.getRun().getEndedAt(); }));
+  const auto run_began_at = run.context.operation().read([](auto op) { return op.getCreatedAt(); });
+  const std::chrono::nanoseconds uptime = std::chrono::steady_clock::now() - run.with.started;
+  std::vector<stored_backup> out;
+  if (recorded_until > now_ns() - uptime.count()) return out;
+  const auto owner = owner_of_backups(run);
+  const auto all = TRY(identified_backups(run));
+  for (const auto& [subject, one] : latest_backups(run, all))
+    if (owner.owns(one) && !one.is_pinned && one.created_at > recorded_until && one.created_at < run_began_at)
+      out.push_back(one);
+  return out;
+}
+
 } // namespace
+
+// A cluster's members store backups at the same time, and one that is restored gets the records of the others.
+outcome<void> pin_unrecorded_backups(job_run& run) {
+  if (run.is_dry || !has_retention(run.job.config) || !check_may_delete(run) || is_clustered(run.context.records()))
+    return {};
+  const auto backups = TRY(unrecorded_backups(run));
+  for (const auto& one : backups) {
+    TRY(with_reserve(run, [&] { return in_repository(run, pin_backup, one.id, true); }));
+    run.report(item_of_backup(one, "warning",
+                              "It is newer than this server's database, which was probably restored from a copy. It "
+                              "is now pinned, because it may have newer data than the backups that follow"));
+  }
+  return announce_backup(run, "pinned", backups);
+}
 
 outcome<void> remove_expired_backups(job_run& run, bool must_prune) {
   TRY(check_may_delete(run));

@@ -183,6 +183,7 @@ outcome<void> run_backups(job_run& run) {
                               : std::vector{open, store, retention});
   TRY(job.step(open, [&] { return prepare_repository(run); }));
   renew_reserve(run);
+  TRY(pin_unrecorded_backups(run));
   if (!run.is_dry) TRY(job.blocking([&] { return keep_digests_of(run, selected); }));
   run.for_each(store, "backups", tasks);
   job.metadata["stored"] = std::to_string(pass.stored());

@@ -100,6 +100,9 @@ std::map<std::string, stored_backup> latest_backups(const job_run& run, const st
 /// `must_prune`.
 outcome<void> remove_expired_backups(job_run& run, bool must_prune);
 outcome<void> prune_backups(job_run& run);
+/// If the server was restored from a copy, pins the latest backups that it had stored after that copy. The retention
+/// would replace them with backups of older data.
+outcome<void> pin_unrecorded_backups(job_run& run);
 outcome<void> delete_stored(job_run& run, const std::string& id);
 outcome<void> pin_stored(job_run& run, const std::string& id, bool is_pinned);
 
