@@ -70,6 +70,7 @@ outcome<void> run_replication(job_run& run) {
   for (const auto& [key, state] : replicas)
     if (work.is_deleted(key.second))
       run.report({item_title(key), "keep", state.source_id, "It was deleted on the source"});
+  work.note_outdated_replicas();
   run.context.metadata["replicated"] = std::to_string(replicated);
   work.report_to_source();
   return run.result();

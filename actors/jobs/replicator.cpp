@@ -197,7 +197,8 @@ outcome<void> replicator::pull_instance(const source_instance& of, const replica
   auto begun = TRY(TRY(peers())->receive({request, head_for(of.project, of.url(), to_trash)}));
   TRY(run_.context.await(id_of(begun), on_cancel::cancel));
   TRY(settle_replica(of, state, settings));
-  return before ? outcome<void>{} : expect_replica(run_, "");
+  if (!before) TRY(expect_replica(run_, ""));
+  return update_snapshots(of);
 }
 
 // A refresh keeps the old settings. On another server, the replica is the same machine as its source.
@@ -371,7 +372,8 @@ outcome<void> replicator::pull_volume(const source_instance& of, const replicate
   TRY(run_.context.await(id_of(begun), on_cancel::cancel));
   TRY(save_replica(run_, key, state));
   if (!before) TRY(expect_replica(run_, ""));
-  return update_volume_replica(run_, volume.replica, shown);
+  TRY(update_volume_replica(run_, volume.replica, shown));
+  return update_snapshots(of, volume);
 }
 
 } // namespace troupe

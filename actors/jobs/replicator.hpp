@@ -55,6 +55,8 @@ public:
   std::string id_on_source(const std::string& url) const;
   /// Tells the source what is replicated, for its backup status. A failure is a warning.
   void report_to_source() const;
+  /// Lists as failed each replica whose source has been renamed, and has another replica.
+  void note_outdated_replicas() const;
   outcome<void> check_listed_instances() const;
   /// Of all instances of the source, by the keys that their replicas would have.
   config_map origins() const;
@@ -80,6 +82,9 @@ private:
   nlohmann::json settings_of(const source_instance& of) const;
   std::vector<replicated_volume> volumes_of(const source_instance& of) const;
   outcome<void> read_source_ids();
+  outcome<void> find_replicas_ahead_of_source();
+  /// Whether the source was restored from a copy that is older than this replica.
+  bool is_ahead_of_source(const replica_state& replica) const;
   void rename_replicas(config_map wanted);
   /// The header with which a replica is written.
   std::shared_ptr<const header> head_for(const std::string& project, const std::string& url, bool to_trash) const;
@@ -97,6 +102,9 @@ private:
   outcome<void> pull_volume(const source_instance& of, const replicated_volume& volume, const remote_view& from);
   outcome<void> pull_instance(const source_instance& of, const replica_state& state, const remote_view& from);
   outcome<void> settle_replica(const source_instance& of, const replica_state& state, const nlohmann::json& settings);
+  /// These give a replica's snapshots the expiry that they have on the source, and an instance's also their volumes.
+  outcome<void> update_snapshots(const source_instance& of) const;
+  outcome<void> update_snapshots(const source_instance& of, const replicated_volume& volume) const;
 
   job_run& run_;
   replication_source source_;
@@ -106,8 +114,9 @@ private:
   config_map source_ids_;                                     // by URL
   config_map former_keys_;                                    // of the replicas that a dry run would rename
   std::set<std::string> deleted_;
-  std::set<std::string> pulled_with_writer_; // the keys of volumes, in this run
-  mutable std::set<record_key> trashed_;     // by this run; one must not push another out of the trash
+  std::set<std::pair<std::string, int64_t>> ahead_of_source_; // a source's ID, and when its replica was updated
+  std::set<std::string> pulled_with_writer_;                  // the keys of volumes, in this run
+  mutable std::set<record_key> trashed_;                      // by this run; one must not push another out of the trash
 };
 
 } // namespace troupe

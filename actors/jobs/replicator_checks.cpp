@@ -23,6 +23,8 @@ outcome<bool> replicator::check_overwrite(const source_instance& of, const recor
     verdict = fail(fault::wrong_state, "The source was reinstalled, so the replica may have newer data");
   if (verdict && has_changed(former.source_id, id_on_source(url)))
     verdict = fail(fault::wrong_state, "It was deleted and imported on the source, so the replica may have newer data");
+  if (verdict && is_ahead_of_source(former))
+    verdict = fail(fault::wrong_state, "The source was restored from a copy, so the replica may have newer data");
   if (verdict) return false;
   if (!is_same) return tl::unexpected{verdict.error()};
   if (!run_.post.read([](auto p) { return p.getOverwrite(); }) || !matches_names(run_.patterns(), of.name))

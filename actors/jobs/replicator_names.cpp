@@ -1,5 +1,4 @@
 #include "actors/jobs/job_selection.hpp"
-#include "actors/jobs/job_status.hpp"
 #include "actors/jobs/replicator.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/shared_pools.hpp"
@@ -77,6 +76,7 @@ outcome<void> replicator::follow_source() {
     if (!is_replica && !(may_be_test && config.contains(verification_key))) listed_.push_back(one);
   }
   TRY(read_source_ids());
+  TRY(find_replicas_ahead_of_source());
   auto sources = origins();
   config_map keys, renamed; // `keys` is by origin
   for (const auto& [key, origin] : sources) keys[origin] = key;
@@ -92,29 +92,19 @@ outcome<void> replicator::follow_source() {
   return {};
 }
 
-void replicator::report_to_source() const {
-  if (run_.is_dry || !source_.has_extension("troupe_backup_proof")) return;
-  nlohmann::json report{{"id", uuid_of(server_id(run_.with.db) + run_.job.name)},
-                        {"name", in_project(own_name(run_.context.records(), run_.with.server_name), run_.job.name)}};
-  auto is_detached = [&](const record_key& of) { // no run updates it any more
-    auto records = run_.context.records();
-    auto volume = of.first == table::custom_volumes ? own_volume(records, of.second) : std::nullopt;
-    return volume && instances_with_volume(records, place_of(*volume)).empty();
-  };
-  for (const auto& [key, state] : all_replicas(run_))
-    if (!state.has_failed_over && !state.source_id.empty() && !is_detached(key))
-      report["replicas"].push_back(
-          {{"id", state.source_id},
-           {"updated_at", to_rfc3339(state.updated_at)},
-           {"tested_at", to_rfc3339(state.tested_at)},
-           {"overdue_at", to_rfc3339(overdue_at(run_.job, state.updated_at).value_or(0) * second_ns)}});
-  auto source = source_;
-  auto sent = (source.is_own_cluster() ? source.choose_member(run_.setting("member")) : outcome<void>{}).and_then([&] {
-    return source.call("POST", "/1.0/replica-reports", report);
-  });
-  if (!sent)
-    run_.report(
-        {"The source's backup status", "warning", "", "It does not show the replicas: " + sent.error().message});
+// The rename of a replica can fail, and the run then creates a second one.
+void replicator::note_outdated_replicas() const {
+  const auto replicas = all_replicas(run_);
+  const auto sources = origins();
+  config_map current; // by origin
+  for (const auto& [key, origin] : sources)
+    if (replicas.contains({table::instances, key})) current[origin] = key;
+  for (const auto& [key, state] : replicas) {
+    if (key.first != table::instances || state.has_failed_over || sources.contains(key.second)) continue;
+    if (auto found = current.find(state.origin); found != current.end())
+      run_.note(item_title(key), fail(fault::wrong_state, "It is an outdated replica of " + found->second +
+                                                              ", and would block a failover. Delete it"));
+  }
 }
 
 } // namespace troupe

@@ -120,6 +120,50 @@ class Replication(Pair):
         config = self.far.get("/1.0/storage-pools/default/volumes/custom/moved")["config"]
         self.assertEqual((self.read(name), config.get("backups.exclude"), config["snapshots.expiry"]), ("second", None, "1y"))
 
+    def test_the_snapshots_of_a_replica_follow_their_expiry_and_their_volumes(self):
+        name = self.stopped("history")
+        self.attach_new_volume(name, "before", "monday")
+        self.near.troupe("snapshot", name, "monday", "--disk-volumes", "all-exclusive")
+        self.far.troupe("storage", "create", "standby", "dir")
+        self.job("history-*")
+        self.far.troupe("replication-job", "set", "standby", "pool=standby")
+        self.replicate()
+        self.near.troupe("storage", "volume", "rename", "default", "before", "after")
+        self.volume_file(self.near, "after").write_text("tuesday")
+        [of_volume] = self.near.get("/1.0/storage-pools/default/volumes/custom/after/snapshots")
+        urls = [f"/1.0/instances/{name}/snapshots/monday", of_volume]
+        for expiry in ("2099-01-01T00:00:00Z", "0001-01-01T00:00:00Z"):
+            for url in urls:
+                self.assertEqual(self.near.outcome("PUT", url, {"expires_at": expiry}), (200, ""))
+            self.replicate()
+            shown = [self.far.get(url.replace("/default/", "/standby/"))["expires_at"] for url in urls]
+            self.assertEqual(shown, [self.near.get(url)["expires_at"] for url in urls])
+        self.fail_over()
+        self.far.troupe("restore", name, "monday", "--disk-volumes", "all-exclusive")
+        disks = [(disk["pool"], disk["source"]) for disk in self.far.get(f"/1.0/instances/{name}")["devices"].values() if "source" in disk]
+        self.assertEqual((disks, self.volume_file(self.far, "after", "standby").read_text()), ([("standby", "after")], "monday"))
+
+    def test_a_run_fails_while_an_outdated_replica_would_block_the_failover(self):
+        name = self.stopped("wandering")
+        self.attach_new_volume(name, "luggage", "packed")
+        for daemon in self.daemons:
+            daemon.troupe("project", "create", "abroad", "features.images=false", "features.profiles=false")
+        self.job("wandering-*")
+        self.replicate()
+        self.near.troupe("storage", "volume", "detach", "default", "luggage", name)
+        self.near.troupe("move", name, "--target-project", "abroad")
+        self.near.troupe("storage", "volume", "move", "default/luggage", "default/luggage", "--target-project", "abroad")
+        self.near.troupe("storage", "volume", "attach", "default", "luggage", name, "/data", "--project", "abroad")
+        self.replicate(check=False)
+        self.assertIn(f"default/{name}: It is an outdated replica of abroad/{name}", self.refusal())
+        self.far.delete(name)
+        self.replicate()
+        self.assertIn(f"abroad/{name}", self.fail_over())
+        for daemon in self.daemons:
+            daemon.troupe("delete", name, "--project", "abroad")
+            daemon.troupe("storage", "volume", "delete", "default", "luggage", "--project", "abroad")
+            daemon.troupe("project", "delete", "abroad")
+
     def test_a_running_container_and_its_volume_are_from_one_instant(self):
         count = "while i=$((i + 1)); do for f in /data/file /root/a /root/z; do printf %09d $i 1<>$f; done; usleep 2000; done"
         self.near.lxc("storage", "create", "plain", "dir", "size=128MiB")
