@@ -3,6 +3,7 @@
 #include "actors/records/architecture.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/trash_records.hpp"
+#include "actors/records/versioned_ids.hpp"
 #include "actors/storage/volume_owner.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "backends/image/bounded_yaml.hpp"
@@ -199,17 +200,32 @@ std::set<std::string> recorded_snapshots(const snapshot& records) {
 }
 
 // An older copy of the records may know the instance, and not what was taken of it since.
-void tell_of_orphans(found_things& out, const std::string& pool, const labelled_snapshots& all, bool custom) {
+void tell_of_orphans(found_things& out, const snapshot& records, const std::string& pool, const labelled_snapshots& all,
+                     bool custom) {
   for (auto& [owner, snapshots] : all) {
     auto slash = owner.find('/');
     auto is_it = [&, &owner = owner](const lost_thing& each) {
       return (each.custom != nullptr) == custom && owner == in_project(each.project, each.name);
     };
     if (slash == owner.npos || std::any_of(out.lost.begin(), out.lost.end(), is_it)) continue;
-    out.left.push_back(std::to_string(snapshots.size()) + " snapshots on pool \"" + pool + "\" of \"" +
-                       owner.substr(slash + 1) + "\" in project \"" + owner.substr(0, slash) +
-                       "\", which was not found");
+    auto project = owner.substr(0, slash), name = owner.substr(slash + 1);
+    bool is_listed = custom ? records.get(table::custom_volumes, volume_place{project, pool, name}.key()).has_value()
+                            : records.get(table::instances, owner).has_value();
+    out.left.push_back(std::to_string(snapshots.size()) + " snapshots on pool \"" + pool + "\" of \"" + name +
+                       "\" in project \"" + project +
+                       (is_listed ? "\": they are newer than the database" : "\", which was not found"));
   }
+}
+
+// An older copy of the database has it under its former name, and that entry owns its snapshots.
+void note_former_name(found_things& out, const snapshot& records, const lost_thing& it) {
+  auto former =
+      it.resource_id.empty() || !trash_id_in(it.name).empty() ? std::nullopt : record_with_id(records, it.resource_id);
+  if (!former) return;
+  auto snapshots = former->first == table::instances ? table::snapshots : table::volume_snapshots;
+  if (keys_of(records, snapshots, former->second + '/').empty()) return;
+  out.left.push_back("The older snapshots of the " + it.title() + ": they are listed under its former name, " +
+                     former->second + ". Copy those that you need before you delete that entry");
 }
 
 bool has_name_of_instance(const snapshot& records, const lost_thing& it) {
@@ -276,8 +292,9 @@ outcome<found_things> find_lost_things(const store& db, const std::string& pool,
   if (unknown > 0)
     out.left.push_back(std::to_string(unknown) + " snapshots on pool \"" + pool +
                        "\": their owner is unknown, because an older release created them");
-  tell_of_orphans(out, pool, of_instances, false);
-  tell_of_orphans(out, pool, of_volumes, true);
+  tell_of_orphans(out, records, pool, of_instances, false);
+  tell_of_orphans(out, records, pool, of_volumes, true);
+  for (const auto& it : out.lost) note_former_name(out, records, it);
   std::stable_partition(out.lost.begin(), out.lost.end(), [](auto& each) { return each.custom != nullptr; });
   return out;
 }

@@ -1,6 +1,7 @@
 #include "actors/archives/lost_trash.hpp"
 
 #include "actors/records/project_homes.hpp"
+#include "actors/records/shared_pools.hpp"
 #include "actors/records/trash_records.hpp"
 #include "actors/records/volume_records.hpp"
 
@@ -62,13 +63,46 @@ std::vector<std::string> drop_references_of(lost_thing& entry, const snapshot& r
   return dropped;
 }
 
+bool writes_to_used_volume(const snapshot& records, const lost_thing& entry, const config_map& device,
+                           const std::vector<lost_thing>& lost) {
+  if (!is_custom_disk(device) || is_true(get(device, "readonly"))) return false;
+  auto volume = volume_of_disk(records, entry.project, device);
+  auto uses_it = [&](const lost_thing& other) {
+    if (!other.instance || !trash_id_in(other.name).empty()) return false;
+    auto devices = other.instance->what.instance.read([](auto spec) { return to_map(spec.getDevices()); });
+    return std::ranges::any_of(
+        devices, [&](const auto& each) { return is_disk_of(records, other.project, each.second, volume); });
+  };
+  return !instances_with_volume(records, volume).empty() || std::ranges::any_of(lost, uses_it);
+}
+
+/// Returns the names of the disks that it has made read-only.
+std::vector<std::string> protect_used_volumes(lost_thing& entry, const snapshot& records,
+                                              const std::vector<lost_thing>& lost) {
+  auto index = *entry.instance;
+  auto devices = index.what.instance.read([](auto spec) { return to_map(spec.getDevices()); });
+  std::vector<std::string> out;
+  for (auto& [name, device] : devices) {
+    if (!writes_to_used_volume(records, entry, device, lost)) continue;
+    device["readonly"] = "true";
+    out.push_back(name);
+  }
+  index.what.instance =
+      changed(index.what.instance, [&](auto spec) { fill(spec.initDevices(count(devices)), devices); });
+  entry.instance = std::make_shared<const backup_index>(std::move(index));
+  return out;
+}
+
 } // namespace
 
-void drop_deleted_references(const snapshot& records, found_things& found) {
+void adapt_trash_entries(const snapshot& records, found_things& found) {
   for (auto& it : found.lost) {
     if (trash_id_in(it.name).empty() || !it.instance) continue;
     for (const auto& title : drop_references_of(it, records, found.lost))
       found.left.push_back(title + " of the " + it.title() + ": it refers to a deleted resource");
+    for (const auto& name : protect_used_volumes(it, records, found.lost))
+      found.left.push_back("The write access of the " + it.title() + " to its disk \"" + name +
+                           "\": another instance uses that volume");
   }
 }
 

@@ -5,7 +5,8 @@
 namespace troupe {
 
 /// An entry of the trash can outlive the networks, volumes and profiles that it refers to, and must not keep a
-/// recovery waiting for them. Removes these references, and names each in `found.left`.
-void drop_deleted_references(const snapshot& records, found_things& found);
+/// recovery waiting for them. Removes these references. A volume that another instance uses is attached read-only, so
+/// that it stays in that instance's snapshots. Names each change in `found.left`.
+void adapt_trash_entries(const snapshot& records, found_things& found);
 
 } // namespace troupe

@@ -9,6 +9,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/names.hpp"
+#include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/records/trash_records.hpp"
 #include "actors/resources/resources.hpp"
@@ -77,14 +78,36 @@ wanted_pools recorded_pools(const services& with) {
   return out;
 }
 
+std::vector<std::string> pools_with_loop_files(const services& with) {
+  constexpr std::string_view suffix = ".img";
+  std::vector<std::string> out;
+  for (const auto& file : read_names(with.dir.disks).value_or(std::vector<std::string>{}))
+    if (file.ends_with(suffix)) out.push_back(file.substr(0, file.size() - suffix.size()));
+  return out;
+}
+
+// A dir pool has no loop file, so that belongs to an earlier pool of its name.
+std::vector<std::string> hidden_loop_files(const services& with) {
+  std::vector<std::string> out;
+  for (const auto& name : pools_with_loop_files(with)) {
+    auto pool = load<schema::PoolSpec>(with.db.read(), table::pools, name);
+    if (pool && pool->read([](auto p) { return view(p.getDriver()) == "dir"; }))
+      out.push_back("The pool in " + with.dir.disks + '/' + name +
+                    ".img: another pool has its name. Delete that first");
+  }
+  return out;
+}
+
 wanted_pools with_own_pools(const services& with, const wanted_pools& wanted) {
   auto out = wanted;
   std::set<std::string> names;
   for (auto& pool : wanted) names.insert(name_of(pool));
   for (auto& pool : recorded_pools(with))
     if (names.insert(name_of(pool)).second) out.push_back(pool);
-  for (auto& name : read_names(with.dir.storage_pools).value_or(std::vector<std::string>{}))
-    if (!names.contains(name))
+  auto candidates = read_names(with.dir.storage_pools).value_or(std::vector<std::string>{});
+  candidates.append_range(pools_with_loop_files(with));
+  for (auto& name : candidates)
+    if (names.insert(name).second)
       if (auto found = pool_in_state_folder(with, name)) out.push_back(std::move(*found));
   return out;
 }
@@ -142,6 +165,7 @@ private:
 
 struct needs {
   std::set<std::string> missing, changed; // what has to be made first; profiles that are not what they were
+  std::set<std::string> lost_acls;        // a sentence for each; the other instances do not wait for them
   std::map<std::string, message<schema::ProjectSpec>> projects; // that come back
   std::map<std::string, message<schema::NetworkSpec>> networks;
   std::map<std::string, message<schema::ProfileSpec>> profiles; // PROJECT/NAME
@@ -210,6 +234,14 @@ void need_networks(needs& out, const snapshot& records, const lost_thing& it, co
   }
 }
 
+// The labels do not have the rules of ACLs.
+void need_acls(needs& out, const snapshot& records, const lost_thing& it, const device_map& devices) {
+  for (const auto& [device, options] : devices)
+    for (const auto& name : words_of(get(options, "security.acls")))
+      if (!records.get(network_tables().acls, in_project(home_of(records, it.project, feature::networks), name)))
+        out.lost_acls.insert("The " + it.title() + ", until you create its network ACL \"" + name + '"');
+}
+
 needs needs_of(const snapshot& records, const std::vector<lost_thing>& all) {
   needs out;
   for (auto& it : all) {
@@ -222,6 +254,7 @@ needs needs_of(const snapshot& records, const std::vector<lost_thing>& all) {
     for (auto& [name, device] : it.instance->what.instance.read([](auto i) { return to_map(i.getDevices()); }))
       devices.insert_or_assign(name, device);
     need_networks(out, records, it, devices);
+    need_acls(out, records, it, devices);
   }
   return out;
 }
@@ -315,7 +348,7 @@ outcome<recovery_plan> plan_alone(const services& with, const wanted_pools& pool
     found.left.push_back(problem);
   }
   append(found, find_in_recorded(with, recorded));
-  drop_deleted_references(with.db.read(), found);
+  adapt_trash_entries(with.db.read(), found);
   auto& lost = found.lost;
   recovery_plan out;
   out.pools = std::move(fresh.posts);
@@ -323,6 +356,8 @@ outcome<recovery_plan> plan_alone(const services& with, const wanted_pools& pool
   auto all = needs_of(with.db.read(), lost);
   out.missing = {all.missing.begin(), all.missing.end()};
   out.left.insert(out.left.end(), all.changed.begin(), all.changed.end());
+  out.left.append_range(all.lost_acls);
+  out.left.append_range(hidden_loop_files(with));
   for (auto& [name, project] : all.projects) out.restored.push_back("Project \"" + name + '"');
   for (auto& [name, network] : all.networks) out.restored.push_back("Network \"" + name + '"');
   for (auto& [key, profile] : all.profiles) out.restored.push_back(title_of(key));
@@ -383,7 +418,7 @@ outcome<void> recover_all(const services& with, const wanted_pools& pools, const
          run_operation_and_wait(with, role::pools, recover_pool{{pool, head}}));
   auto found = TRY(run_blocking(
       *with.long_work, [&]() -> outcome<found_things> { return find_in_recorded(with, recorded_pools(with)); }));
-  drop_deleted_references(with.db.read(), found);
+  adapt_trash_entries(with.db.read(), found);
   auto all = needs_of(with.db.read(), found.lost);
   for (auto& [name, project] : all.projects)
     note("Project \"" + name + '"', recover_resource(with, head, "project", project));

@@ -103,6 +103,7 @@ outcome<void> make_pool(const server& daemon, const surroundings& found, pool_wi
     wish.driver = (free_choice && (minimal || !found.drivers.contains("btrfs"))) ? "dir" : "btrfs";
   auto made = apply_setup(daemon, {{"storage_pools", {pool_entry(wish)}}}, say);
   if (made || !free_choice || wish.driver == "dir") return made;
+  if (made.error().code == fault::already_exists) return made; // a pool that waits for its recovery
   say("Using a dir pool, because btrfs does not work here: " + made.error().message);
   wish.driver = "dir";
   return apply_setup(daemon, {{"storage_pools", {pool_entry(wish)}}}, say);

@@ -7,7 +7,7 @@ import signal
 import threading
 import unittest
 
-from troupe_e2e import DaemonTest, eventually, run
+from troupe_e2e import BIN, Daemon, DaemonTest, eventually, run
 
 GIB = 1 << 30
 
@@ -221,6 +221,25 @@ class Recovery(DaemonTest):
         for name in volumes.iterdir():
             name.unlink() if name.is_symlink() else shutil.rmtree(name)
         daemon.lxc("storage", "delete", "far")
+
+    def test_4_a_new_pool_does_not_hide_a_loop_file(self):
+        daemon = Daemon()
+        self.addCleanup(lambda: self.assertEqual(daemon.close(), []))
+        daemon.start().troupe("storage", "create", "default", "btrfs", "size=300MiB")
+        daemon.troupe("storage", "volume", "create", "default", "data")
+        daemon.troupe("storage", "volume", "file", "push", "-", "default", "data/file", stdin="rows")
+        eventually(lambda: list(daemon.dir.glob("storage-pools/default/.labels/custom/*")), "its label")
+        daemon.stop()
+        run(BIN / "trouped", "--clear-host", "--dir", daemon.dir)
+        shutil.rmtree(daemon.dir / "database")
+        daemon.start()
+        self.assertIn("troupe recover", daemon.troupe("init", "--auto", check=False).stderr)
+        self.assertEqual(daemon.get("/1.0/storage-pools"), [])
+        daemon.troupe("storage", "create", "default", "dir")
+        self.assertIn("default.img: another pool has its name", daemon.troupe("recover", "--auto").stdout)
+        daemon.troupe("storage", "delete", "default")
+        daemon.troupe("recover", "--auto")
+        self.assertEqual(daemon.troupe("storage", "volume", "file", "pull", "default", "data/file", "-").stdout, "rows")
 
 
 if __name__ == "__main__":
