@@ -27,12 +27,45 @@ namespace {
 using entry_reader = schema::TrashEntry::Reader;
 using post_reader = schema::TrashRestorePost::Reader;
 
+spec_record instance_in(entry_reader entry) {
+  return spec_record::from_bytes(to_string(entry.getRecords()[0].getValue()));
+}
+
+/// `devices` of the entry's instance or of one of its snapshots, with the present names and pools of its volumes.
+device_map with_renamed_volumes(device_map devices, const snapshot& records, const std::string& project,
+                                entry_reader entry) {
+  const auto ids = to_map(entry.getDisks());
+  const auto former = devices;
+  for (const auto& [name, disk] : instance_in(entry).read([](auto was) { return to_map(was.getDevices()); })) {
+    auto key = ids.contains(name) ? record_with_id(records, ids.at(name)) : std::nullopt;
+    if (!key || key->first != table::custom_volumes) continue;
+    const auto from = volume_of_disk(records, project, disk);
+    const auto to = place_of(volume_record::from_bytes(*records.get(key->first, key->second)));
+    for (const auto& [other_name, other] : former)
+      if (to.project == from.project && is_disk_of(records, project, other, from))
+        set_volume_of_disk(devices[other_name], to);
+  }
+  return devices;
+}
+
+void rename_volumes_in_snapshots(saga& plan, const snapshot& records, const std::string& project, entry_reader entry) {
+  for (auto& one : plan.commit.writes) {
+    if (one.where != table::snapshots) continue;
+    const auto taken = message<schema::SnapshotSpec>::from_bytes(*one.value);
+    const auto former = taken.read([](auto s) { return to_map(s.getDevices()); });
+    const auto devices = with_renamed_volumes(former, records, project, entry);
+    if (devices == former) continue;
+    one = put(one.where, one.key,
+              changed(taken, [&](schema::SnapshotSpec::Builder s) { fill(s.initDevices(count(devices)), devices); }));
+  }
+}
+
 // Its profiles may have changed or gone, but its root disk stays in its pool.
 instance_draft draft_from_trash(const snapshot& records, const std::string& project, entry_reader entry,
                                 post_reader post) {
-  auto out = spec_record::from_bytes(to_string(entry.getRecords()[0].getValue())).read([&](auto was) {
+  auto out = instance_in(entry).read([&](auto was) {
     auto devices = to_map(post.getDevices());
-    devices.merge(to_map(was.getDevices()));
+    devices.merge(with_renamed_volumes(to_map(was.getDevices()), records, project, entry));
     return instance_draft{project,
                           text(post.getName()),
                           was.getType(),
@@ -220,6 +253,7 @@ outcome<std::shared_ptr<saga>> plan_undelete(const services& with, const snapsho
                                     "instance/" + in_project(head.project, name)});
     if (!read_only.empty()) plan->metadata = dump_json(nlohmann::json{{"read_only_disks", read_only}});
     plan->commit.writes = restored_records(entry, head.project, name);
+    rename_volumes_in_snapshots(*plan, records, head.project, entry);
     protect_disks_of_snapshots(*plan, records, live, draft);
     auto& own = plan->commit.writes.front();
     own = put(own.where, own.key, TRY(undeleted_record(with, *it, own, post.getName() != entry.getName(), number)));
@@ -247,7 +281,7 @@ outcome<std::shared_ptr<saga>> plan_restore_in_place(const instance_data& me, co
     auto wanted = draft_from_trash(records, me.project, entry, post);
     for (const auto& [key, value] : config_in(me.spec().value_or(spec_record{})))
       if (key.starts_with("security.protection.")) wanted.config[key] = value;
-    auto was = spec_record::from_bytes(to_string(entry.getRecords()[0].getValue()));
+    auto was = instance_in(entry);
     auto plan = TRY(plan_change(me, {was.read([&](auto s) { return update_to(wanted, s); }), request.head}, true));
     plan->kind = "instance.restore";
     restore_base_image(*plan, wanted.config);

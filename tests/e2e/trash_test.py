@@ -236,6 +236,18 @@ class Trash(Api, HttpsTest):
             self.assertEqual(data.read_text(), "orders")
             eventually(label.exists, "its label")
 
+    def test_an_entry_follows_the_rename_of_its_volume(self):
+        name, before, after = self.create(), "before", "after"
+        for volume in (before, after):
+            self.addCleanup(self.daemon.outcome, "DELETE", f"{VOLUMES}/{volume}")
+        for words in (f"storage volume create default {before}", f"storage volume attach default {before} {name} data /data", f"snapshot {name} one",
+                      f"delete {name} --trash", f"storage volume rename default {before} {after}", f"storage volume create default {before}",
+                      f"trash restore {name}"):
+            self.daemon.troupe(*words.split())
+        sources = [self.daemon.get(f"{INSTANCES}/{name}{part}")["devices"]["data"]["source"] for part in ("", "/snapshots/one")]
+        self.daemon.delete(name)
+        self.assertEqual(sources, [after, after])
+
     def test_an_entry_of_a_restored_database_spares_the_snapshots_of_a_live_instance(self):
         name, database = self.history("one", "now"), self.daemon.dir / "database"
         self.daemon.troupe("delete", name, "--trash")
@@ -277,6 +289,23 @@ class Trash(Api, HttpsTest):
         self.assertEqual(daemon.get("/1.0/instances"), ["/1.0/instances/live", f"/1.0/instances/{instance}"])
         self.assertEqual(daemon.troupe("file", "pull", f"{instance}/root/file", "-").stdout, "kept")
         self.assertEqual(daemon.get(f"/1.0/instances/{instance}/snapshots"), [f"/1.0/instances/{instance}/snapshots/one"])
+
+    def test_a_recovered_entry_does_not_write_to_the_volume_of_its_instance(self):
+        daemon = Daemon("dir")
+        self.addCleanup(lambda: self.assertEqual(daemon.close(), []))
+        daemon.start().set_up().add_busybox()
+        for words in ("storage volume create default data", "create busybox db", "storage volume attach default data db data /data",
+                      "snapshot db one", "restore db one --trash"):
+            daemon.troupe(*words.split())
+        labels = daemon.dir / "storage-pools/default/.labels"
+        eventually(lambda: sum("/data" in label.read_text() for label in labels.glob("containers/*")) == 2, "both labels")
+        daemon.stop()
+        shutil.rmtree(daemon.dir / "database")
+        daemon.start()
+
+        self.assertRegex(daemon.troupe("recover", "--auto").stdout, 'write access of the container "trash-.* "data": another instance uses')
+        daemon.troupe("snapshot", "db", "two", "--disk-volumes", "all-exclusive")
+        self.assertEqual(len(daemon.get("/1.0/storage-pools/default/volumes/custom/data/snapshots")), 1)
 
     def test_a_tenant_reaches_only_its_own_entries(self):
         self.must("POST", "/1.0/projects", {"name": "shop"})
