@@ -11,6 +11,7 @@
 #include "messages/move_guard.capnp.h"
 
 #include <algorithm>
+#include <caf/event_based_actor.hpp>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
@@ -40,10 +41,13 @@ constexpr std::chrono::nanoseconds pause_after_copy = std::chrono::minutes{1};
 constexpr std::chrono::seconds refresh_end_patience{5};
 constexpr warning_kind ephemeral_kept{"Ephemeral instance was not deleted", schema::Warning::Severity::MODERATE};
 
-// Without the volatile keys, which the server changes by itself.
+// Without the volatile keys, which the server changes by itself, and the protection, which `lxc move` lifts before it
+// deletes the source.
 std::string settings_part(schema::InstanceSpec::Reader spec) {
   auto config = to_map(spec.getConfig());
-  std::erase_if(config, [](auto& entry) { return entry.first.starts_with("volatile."); });
+  std::erase_if(config, [](auto& entry) {
+    return entry.first.starts_with("volatile.") || entry.first == "security.protection.delete";
+  });
   auto notes = spec.getVolumeNotes();
   auto all =
       nlohmann::json::array({text(spec.getDescription()), to_vector(spec.getProfiles()), config,

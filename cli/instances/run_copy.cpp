@@ -135,6 +135,17 @@ void note_host_disks(const json& instance) {
                 << '\n';
 }
 
+void note_volumes(const json& instance, const json& changes) {
+  for (const auto devices = instance.value("expanded_devices", device_map{}); const auto& [name, disk] : devices) {
+    bool is_volume = disk.contains("pool") && disk.contains("source") && disk.contains("path");
+    if (!is_volume || is_true(get(disk, "readonly")) || changes.value("devices", json::object()).contains(name))
+      continue;
+    std::cerr << printable("Note: The volume " + disk.at("source") + " (disk " + name +
+                           ") stays on the source server. The other server uses its own volume of that name")
+              << '\n';
+  }
+}
+
 // The server keeps the configuration of a copy that it refreshes.
 outcome<void> change_refreshed(const invocation& call, const interrupt& stop, const copy_plan& plan) {
   auto is_given = [&](const char* option) { return call.flag(option) || !call.all(option).empty(); };
@@ -165,6 +176,7 @@ outcome<void> copy(const invocation& call, const interrupt& stop, const copy_pla
     return fail(fault::unsupported, "--refresh is supported only between pools and projects of one server; use lxc");
   TRY(require_named_volumes(instance, body));
   note_host_disks(instance);
+  note_volumes(instance, body);
   auto whole = whole_of(instance, moves);
   whole.merge_patch(body);
   options["instance_only"] = instance_only;

@@ -6,7 +6,7 @@ import unittest
 from foreign_source import Header
 from pair_e2e import Pair
 from stream import Stream
-from troupe_e2e import eventually
+from troupe_e2e import BIN, eventually, run
 
 LXC = {"User-Agent": "LXD 5.0.2 (Linux; x86_64)"}
 MOVES_FIELD = 1002
@@ -156,6 +156,22 @@ class RunningMoves(Pair):
         eventually(lambda: "nameserver" in self.read(name, "etc/resolv.conf", self.near), "the last write of the guest's boot")
         self.copy_with_uuid(name, {})
         self.assertEqual(self.stop_and_delete(name), "")
+
+    def test_lxc_moves_a_protected_instance(self):
+        name = self.stopped("protected")
+        self.near.lxc("config", "set", name, "security.protection.delete=true")
+        self.lxc("move", f"near:{name}", "far:")
+        self.assertEqual(self.near.outcome("GET", f"/1.0/instances/{name}")[0], 404)
+        self.assertEqual((self.read(name), self.far.lxc_out("config", "get", name, "security.protection.delete")), ("first", "true"))
+        self.far.lxc("config", "unset", name, "security.protection.delete")
+
+    def test_a_move_names_the_volume_that_stays(self):
+        name = self.stopped("volume")
+        for daemon in self.daemons:
+            daemon.lxc("storage", "volume", "create", "default", "data")
+        self.near.lxc("storage", "volume", "attach", "default", "data", name, "/data")
+        moved = run(BIN / "troupe", "move", f"near:{name}", "far:", env=self.client.env)
+        self.assertIn("The volume data (disk data) stays on the source server", moved.stderr)
 
     def test_the_guard_outlives_the_daemon(self):
         before, after, restored, unchanged = names = [self.stopped(word) for word in ("before", "after", "restored", "unchanged")]
