@@ -3,7 +3,7 @@
 from actions.instances import forced
 from generation.choosers import values
 from model.command import action
-from model.data_effects import Copies, Moves, OneInstant, Overwrites
+from model.data_effects import Copies, CoversDisks, Moves, OneInstant, Overwrites
 from model.effects import Manages, MayDelete, Placed, Renames, Restarts
 
 ELSEWHERE = ("--storage {target_pool}", "--target-project {target_project}")
@@ -46,7 +46,8 @@ def move_to_pool(command):
 @action("remote", "move {instance} {remote}:{target:any_instance}", "--storage {target_pool}", "--instance-only", "--mode {mode}", weight=2)
 def move_to_remote(command):
     instance = command.ref("instance")
-    return [Moves(command.target("instance"), instance, has_snapshots(command)), *[MayDelete(instance.child("snapshots"))] * command.has("--instance-only")]
+    effects = [Moves(command.target("instance"), instance, has_snapshots(command)), CoversDisks(instance)]
+    return effects + [MayDelete(instance.child("snapshots"))] * command.has("--instance-only")
 
 
 @action("cluster", "move {instance} --target {member:host}", weight=3)

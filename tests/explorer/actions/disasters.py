@@ -37,6 +37,9 @@ class RecoversInstances(LosesDatabase):
             holder, instant = successor_of(entry, change), change.memory.instants.get(entry.key)
             if holder and instant and (mismatch := instant.mismatch(change.after.contents[holder.key])):
                 yield f"{holder.ref} from the trash {mismatch}"
+        for instance in change.after.of_type("instance"):
+            if instance.ref.name.startswith("trash-") and instance.key not in change.old and shares_own_volume(instance, change.after):
+                yield f"{instance.ref} from the trash can write to the volume of another instance"
         for old in change.before.of_type("instance"):
             new = change.new.get(old.key)
             if new and expanded_fields(new) != expanded_fields(old):
@@ -47,6 +50,14 @@ def successor_of(copy, change):
     if copy.type == "trash_entry":
         return next((holder for holder in change.after.of_type(*HOLDERS) if holder.ref.name == f"trash-{copy.id}"), None)
     return change.after.resources.get(copy.ref) if copy.type.endswith("snapshot") else None
+
+
+def shares_own_volume(entry, state):
+    """A profile gives its volume to all of its users on purpose."""
+    def volumes_of(instance):
+        return {state.source_of(instance, disk) for name, disk in instance.writable_disks().items() if disk.get("pool") and name in instance.body["devices"]}
+
+    return any(volumes_of(entry) & volumes_of(other) for other in state.of_type("instance") if not other.ref.name.startswith("trash-"))
 
 
 def expanded_fields(instance):

@@ -36,7 +36,9 @@ class Replicates(Effect):
         return any(f"/{holder.ref.name}: skip" in each.outcome.output for each in change.executions)
 
     def unmet(self, change):
-        return [problem for copy in self._copies(change) for problem in copy.unmet(change)]
+        for copy in self._copies(change):
+            yield from copy.unmet(change)
+            yield from stale_snapshots(copy, change)
 
     def allows(self, difference, change):
         return difference.resource.ref.site == self.ref.site and difference.resource.type.startswith(("instance", "storage_volume"))
@@ -55,6 +57,18 @@ class Replicates(Effect):
 
 def source_of(replica):
     return dataclasses.replace(replica, site="a" if replica.site == "b" else "b")
+
+
+def stale_snapshots(copy, change):
+    """A replica's snapshot expires with its original, and has the replicas of its volumes."""
+    def facts_of(snapshot):
+        return snapshot.expiry, {name: disk.get("source") for name, disk in (snapshot.body.get("devices") or {}).items() if disk.get("pool") and disk.get("source")}
+
+    for snapshot in change.after.below(copy.ref.child("snapshots")) if len(change.executions) == 1 else ():
+        original = change.after.resources.get(copy.source.child("snapshots", snapshot.ref.name))
+        (expiry, volumes), (its_expiry, its_volumes) = facts_of(original or snapshot), facts_of(snapshot)
+        if expiry != its_expiry or not volumes.items() <= its_volumes.items():
+            yield f"{snapshot.ref} has another expiry or other volumes than its original"
 
 
 class FailsOver(Replicates):

@@ -27,7 +27,10 @@ class RestoresEntry(Effect):
                 for entry, path in zip(entries, paths)][:1]
 
     def unmet(self, change):
-        return [problem for effect in self._restores(change) for problem in effect.unmet(change)]
+        for effect in self._restores(change):
+            yield from effect.unmet(change)
+            if effect.ref in change.before.resources and change.before.resources[effect.ref].is_replica:
+                yield f"{effect.ref} is a replica, so its job will overwrite what was restored"
 
     def allows(self, difference, change):
         return any(effect.allows(difference, change) for effect in self._restores(change))
