@@ -3,6 +3,7 @@
 #include "actors/cluster/members.hpp"
 #include "actors/cluster/membership.hpp"
 #include "actors/cluster/shutdown_evacuation.hpp"
+#include "actors/daemon/restored_database.hpp"
 #include "actors/devices/hardware.hpp"
 #include "actors/events/event_log.hpp"
 #include "actors/instances/adoption.hpp"
@@ -186,6 +187,8 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   image_files.locate_with([&with] { return locate_files(with, images_volume_key); });
   machines->listen([&with](const machine_news& told) { post(with.find(role::instances), vm_event{told}); });
 
+  auto outdated = config.clear_host ? std::vector<std::string>{} : reconcile_restored_database(with);
+  if (!outdated) return tl::unexpected{outdated.error()};
   auto found = adopt_running_instances(with);
   release_unused_hardware(with.dir, *containers, *machines);
 
@@ -202,6 +205,7 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   wait_for_the_parts(system, root);
   (*db)->watch_disk(tell_of_disk(with));
   tell_of_losses(with, lost, found);
+  warn_of_removed_records(with, *outdated);
   lxcfs_follower::of(*containers)->follow_lxcfs(tell_of_lxcfs(with));
   outcome<void> listening;
   std::optional<rest_door> rest;  // outlives the blocking work of its requests

@@ -9,6 +9,7 @@
 #include "backends/image/bounded_yaml.hpp"
 #include "messages/config_key.hpp"
 #include "messages/json_read.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <algorithm>
@@ -232,6 +233,45 @@ bool has_name_of_instance(const snapshot& records, const lost_thing& it) {
   return it.instance && records.get(table::instances, in_project(it.project, it.name));
 }
 
+/// Those of `volumes` that belong to no record and no operation.
+std::vector<volume_id> unrecorded_volumes(const snapshot& records, const std::string& pool,
+                                          const storage_driver& driver, std::vector<volume_id> volumes) {
+  auto recorded = recorded_snapshots(records);
+  for (auto& entry : own_trash_in(records, pool)) // one without its volume may be from a restored database
+    if (auto own = entry.read([](auto e) { return to_vector(e.getVolumes()); });
+        std::ranges::count(volumes, volume_named(own.front())) > 0)
+      recorded.insert(own.begin(), own.end());
+  std::erase_if(volumes, [&](auto& each) {
+    return each.kind == "images" || recorded.contains(each.kind + '/' + each.name) ||
+           !is_lost(records, pool, driver, each);
+  });
+  return volumes;
+}
+
+struct pool_snapshots {
+  size_t unlabelled = 0;
+  labelled_snapshots of_instances, of_volumes;
+
+  pool_snapshots(const std::vector<volume_id>& volumes, const volume_labels& labels)
+      : of_instances{read_snapshots(volumes, labels, false, unlabelled)}, of_volumes{read_snapshots(volumes, labels,
+                                                                                                    true, unlabelled)} {
+  }
+};
+
+outcome<lost_thing> read_thing(const std::string& pool, const volume_id& volume, const volume_labels& labels,
+                               const pool_snapshots& snapshots) {
+  const auto says = read_label(labels, volume);
+  TRY(check_label(says, volume));
+  auto out = thing_in(pool, volume);
+  out.labelled = !says.is_null();
+  out.resource_id = word_in(says, "resource_id");
+  out.project_was = record_in<schema::ProjectSpec>(member(says, "project"));
+  const bool is_custom = volume.kind == "custom" || volume.kind == "disks";
+  TRY(is_custom ? describe_custom(out, says, snapshots.of_volumes)
+                : describe_instance(out, says, snapshots.of_instances));
+  return out;
+}
+
 } // namespace
 
 config_map identity_keys(const json& config) {
@@ -255,47 +295,41 @@ std::string lost_thing::type() const {
 }
 
 outcome<found_things> find_lost_things(const store& db, const std::string& pool, storage_driver& driver) {
-  auto volumes = driver.list();
-  if (!volumes) return tl::unexpected{volumes.error()};
-  auto labels = driver.labels();
-  auto records = db.read();
-  auto recorded = recorded_snapshots(records);
-  for (auto& entry : own_trash_in(records, pool)) // one without its volume may be from a restored database
-    if (auto own = entry.read([](auto e) { return to_vector(e.getVolumes()); });
-        std::ranges::count(*volumes, volume_named(own.front())) > 0)
-      recorded.insert(own.begin(), own.end());
-  std::erase_if(*volumes, [&](auto& each) {
-    return each.kind == "images" || recorded.contains(each.kind + '/' + each.name) ||
-           !is_lost(records, pool, driver, each);
-  });
+  auto all = TRY(driver.list());
+  const auto labels = driver.labels();
+  const auto records = db.read();
+  const auto volumes = unrecorded_volumes(records, pool, driver, std::move(all));
+  const pool_snapshots snapshots{volumes, labels};
   found_things out;
-  size_t unknown = 0;
-  auto of_instances = read_snapshots(*volumes, labels, false, unknown),
-       of_volumes = read_snapshots(*volumes, labels, true, unknown);
-  for (auto& volume : *volumes) {
+  for (const auto& volume : volumes) {
     if (is_snapshot(volume)) continue;
-    auto it = thing_in(pool, volume);
-    auto says = read_label(labels, volume);
-    it.labelled = !says.is_null();
-    it.resource_id = word_in(says, "resource_id");
-    it.project_was = record_in<schema::ProjectSpec>(member(says, "project"));
-    bool custom = volume.kind == "custom" || volume.kind == "disks";
-    auto done = check_label(says, volume);
-    if (done) done = custom ? describe_custom(it, says, of_volumes) : describe_instance(it, says, of_instances);
-    if (done && has_name_of_instance(records, it))
-      done = fail(fault::already_exists, "An instance with that name already exists");
-    if (done)
-      out.lost.push_back(std::move(it));
+    auto it = read_thing(pool, volume, labels, snapshots);
+    if (it && has_name_of_instance(records, *it))
+      it = fail(fault::already_exists, "An instance with that name already exists");
+    if (it)
+      out.lost.push_back(std::move(*it));
     else
-      out.left.push_back("storage-pools/" + pool + '/' + volume.kind + '/' + volume.name + ": " + done.error().message);
+      out.left.push_back("storage-pools/" + pool + '/' + volume.kind + '/' + volume.name + ": " + it.error().message);
   }
-  if (unknown > 0)
-    out.left.push_back(std::to_string(unknown) + " snapshots on pool \"" + pool +
+  if (snapshots.unlabelled > 0)
+    out.left.push_back(std::to_string(snapshots.unlabelled) + " snapshots on pool \"" + pool +
                        "\": their owner is unknown, because an older release created them");
-  tell_of_orphans(out, records, pool, of_instances, false);
-  tell_of_orphans(out, records, pool, of_volumes, true);
+  tell_of_orphans(out, records, pool, snapshots.of_instances, false);
+  tell_of_orphans(out, records, pool, snapshots.of_volumes, true);
   for (const auto& it : out.lost) note_former_name(out, records, it);
   std::stable_partition(out.lost.begin(), out.lost.end(), [](auto& each) { return each.custom != nullptr; });
+  return out;
+}
+
+outcome<std::vector<lost_thing>> read_all_things(const store& db, const std::string& pool, storage_driver& driver) {
+  const auto volumes = TRY(driver.list());
+  const auto labels = driver.labels();
+  const pool_snapshots snapshots{unrecorded_volumes(db.read(), pool, driver, volumes), labels};
+  std::vector<lost_thing> out;
+  for (const auto& volume : volumes) {
+    if (is_snapshot(volume) || volume.kind == "images") continue;
+    if (auto it = read_thing(pool, volume, labels, snapshots)) out.push_back(std::move(*it));
+  }
   return out;
 }
 
