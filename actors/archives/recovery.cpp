@@ -93,7 +93,7 @@ std::vector<std::string> hidden_loop_files(const services& with) {
     auto pool = load<schema::PoolSpec>(with.db.read(), table::pools, name);
     if (pool && pool->read([](auto p) { return view(p.getDriver()) == "dir"; }))
       out.push_back("The pool in " + with.dir.disks + '/' + name +
-                    ".img: another pool has its name. Delete that first");
+                    ".img: another pool has its name. Keep the file, and first run: troupe storage delete " + name);
   }
   return out;
 }
@@ -236,10 +236,14 @@ void need_networks(needs& out, const snapshot& records, const lost_thing& it, co
 
 // The labels do not have the rules of ACLs.
 void need_acls(needs& out, const snapshot& records, const lost_thing& it, const device_map& devices) {
+  auto need = [&](const config_map& config, const std::string& project, const std::string& title) {
+    for (const auto& name : words_of(get(config, "security.acls")))
+      if (!records.get(network_tables().acls, in_project(project, name)))
+        out.lost_acls.insert("The " + title + ", until you create its network ACL \"" + name + '"');
+  };
   for (const auto& [device, options] : devices)
-    for (const auto& name : words_of(get(options, "security.acls")))
-      if (!records.get(network_tables().acls, in_project(home_of(records, it.project, feature::networks), name)))
-        out.lost_acls.insert("The " + it.title() + ", until you create its network ACL \"" + name + '"');
+    need(options, home_of(records, it.project, feature::networks), it.title());
+  for (const auto& [name, network] : out.networks) need(config_in(network), "default", "network \"" + name + '"');
 }
 
 needs needs_of(const snapshot& records, const std::vector<lost_thing>& all) {
