@@ -77,37 +77,57 @@ outcome<void> free_space(job_run& run, bool must_prune) {
   return run.change_state([&](auto state) { state.setPrunedDeletions(deletions); });
 }
 
-/// The latest backups, if they are from between the last recorded run and this one. A restored server has restarted,
-/// so only the first run of a daemon lists the repository for that.
-outcome<std::vector<stored_backup>> unrecorded_backups(job_run& run) {
-  const auto recorded_until =
-      std::max(run.job.created_at, run.state().read([](auto s) { return s.getRun().getEndedAt(); }));
-  const auto run_began_at = run.context.operation().read([](auto op) { return op.getCreatedAt(); });
-  const std::chrono::nanoseconds uptime = std::chrono::steady_clock::now() - run.with.started;
-  std::vector<stored_backup> out;
-  if (recorded_until > now_ns() - uptime.count()) return out;
-  const auto owner = owner_of_backups(run);
-  const auto all = TRY(identified_backups(run));
-  for (const auto& [subject, one] : latest_backups(run, all))
-    if (owner.owns(one) && !one.is_pinned && one.created_at > recorded_until && one.created_at < run_began_at)
-      out.push_back(one);
-  return out;
+// In table::counters: the end of the last run before a restart. It stays until a run has reached the repository.
+std::string recorded_until_key(const job_record& job) {
+  return job_state_prefix(*job.kind, job.name) + "recorded until";
 }
 
-} // namespace
+outcome<void> commit_to_job(job_run& run, const write& change) {
+  return run.context.commit_planned([&](const snapshot& records) {
+    return batch{{job_unchanged(records, run.job)}, {change}};
+  });
+}
 
 // A cluster's members store backups at the same time, and one that is restored gets the records of the others.
-outcome<void> pin_unrecorded_backups(job_run& run) {
-  if (run.is_dry || !has_retention(run.job.config) || !check_may_delete(run) || is_clustered(run.context.records()))
-    return {};
-  const auto backups = TRY(unrecorded_backups(run));
-  for (const auto& one : backups) {
+bool needs_pins_after_restore(const job_run& run) {
+  return has_retention(run.job.config) && check_may_delete(run) && !is_clustered(run.context.records());
+}
+
+outcome<void> pin_latest_backups_after(job_run& run, int64_t recorded_until) {
+  const auto run_began_at = run.context.operation().read([](auto op) { return op.getCreatedAt(); });
+  const auto owner = owner_of_backups(run);
+  const auto all = TRY(identified_backups(run));
+  std::vector<stored_backup> pinned;
+  for (const auto& [subject, one] : latest_backups(run, all)) {
+    if (!owner.owns(one) || one.is_pinned || one.created_at <= recorded_until || one.created_at >= run_began_at)
+      continue;
     TRY(with_reserve(run, [&] { return in_repository(run, pin_backup, one.id, true); }));
     run.report(item_of_backup(one, "warning",
                               "It is newer than this server's database, which was probably restored from a copy. It "
                               "is now pinned, because it may have newer data than the backups that follow"));
+    pinned.push_back(one);
   }
-  return announce_backup(run, "pinned", backups);
+  return announce_backup(run, "pinned", pinned);
+}
+
+} // namespace
+
+outcome<void> note_first_run_after_restart(job_run& run) {
+  const auto key = recorded_until_key(run.job);
+  if (run.is_dry || !needs_pins_after_restore(run) || run.context.records().get(table::counters, key)) return {};
+  const auto recorded_until =
+      std::max(run.job.created_at, run.state().read([](auto s) { return s.getRun().getEndedAt(); }));
+  const std::chrono::nanoseconds uptime = std::chrono::steady_clock::now() - run.with.started;
+  if (recorded_until > now_ns() - uptime.count()) return {};
+  return commit_to_job(run, {table::counters, key, std::to_string(recorded_until)});
+}
+
+outcome<void> pin_unrecorded_backups(job_run& run) {
+  const auto key = recorded_until_key(run.job);
+  const std::string recorded_until{run.context.records().get(table::counters, key).value_or("")};
+  if (run.is_dry || recorded_until.empty()) return {};
+  if (needs_pins_after_restore(run)) TRY(pin_latest_backups_after(run, std::stoll(recorded_until)));
+  return commit_to_job(run, erase(table::counters, key));
 }
 
 outcome<void> remove_expired_backups(job_run& run, bool must_prune) {

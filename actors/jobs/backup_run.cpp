@@ -165,6 +165,7 @@ bool is_first_online_member(const snapshot& records) {
 bool stores_configuration(const job_run& run) { return is_true(run.setting("configuration")) && owns_repository(run); }
 
 outcome<void> run_backups(job_run& run) {
+  TRY(note_first_run_after_restart(run));
   auto& job = run.context;
   backup_selection selected;
   backup_pass pass{run};

@@ -100,6 +100,8 @@ std::map<std::string, stored_backup> latest_backups(const job_run& run, const st
 /// `must_prune`.
 outcome<void> remove_expired_backups(job_run& run, bool must_prune);
 outcome<void> prune_backups(job_run& run);
+/// A restored server has restarted. This makes `pin_unrecorded_backups` look for that, in this run or a later one.
+outcome<void> note_first_run_after_restart(job_run& run);
 /// If the server was restored from a copy, pins the latest backups that it had stored after that copy. The retention
 /// would replace them with backups of older data.
 outcome<void> pin_unrecorded_backups(job_run& run);
