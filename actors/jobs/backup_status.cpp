@@ -97,7 +97,7 @@ device_map uncovered_host_disks(const expansion& effective) {
   return out;
 }
 
-backup_status_reader::backup_status_reader(const snapshot& records, const principal& who)
+backup_status_reader::backup_status_reader(const snapshot& records, const principal& who, const std::string& report_id)
     : records_{records}, who_{who} {
   for (const auto& job : all_jobs(records))
     if (job.is_backup()) jobs_.emplace_back(job, select_for_backup(records, job).everywhere);
@@ -105,7 +105,7 @@ backup_status_reader::backup_status_reader(const snapshot& records, const princi
     if (has_damaged_repository(records, job)) damaged_jobs_.insert(job.name);
     if (has_unavailable_repository(records, job)) unavailable_jobs_.insert(job.name);
   }
-  for (const auto& key : keys_of(records, table::counters, replica_report_prefix))
+  for (const auto& key : keys_of(records, table::counters, replica_report_prefix + report_id))
     load<schema::ReplicaReport>(records, table::counters, key)->read([&](auto report) {
       for (auto one : report.getReplicas())
         replicas_.emplace(text(one.getId()), reported_replica{text(report.getName()), one.getUpdatedAt(),
@@ -217,8 +217,9 @@ std::vector<backup_status_record> backup_status_reader::own() const {
 }
 
 std::vector<backup_status_record> backup_statuses(const snapshot& records, const principal& who,
-                                                  const std::string& project, bool with_volumes) {
-  backup_status_reader reader{records, who};
+                                                  const std::string& project, bool with_volumes,
+                                                  const std::string& report_id) {
+  backup_status_reader reader{records, who, report_id};
   expander expand{records};
   std::vector<backup_status_record> out;
   auto beginning = project.empty() ? "" : project + '/';

@@ -19,7 +19,8 @@ device_map uncovered_host_disks(const expansion& effective);
 /// outlive it.
 class backup_status_reader {
 public:
-  backup_status_reader(const snapshot& records, const principal& who);
+  /// With a `report_id`, only the replicas of that standby's job count.
+  backup_status_reader(const snapshot& records, const principal& who, const std::string& report_id = {});
   /// Whether the server has a backup job, or a standby has reported replicas.
   bool has_protection() const { return !jobs_.empty() || !replicas_.empty(); }
   backup_status_record of(schema::InstanceSpec::Reader instance, const expansion& effective) const;
@@ -47,7 +48,8 @@ private:
 
 /// Of what the caller may view, in one project or with an empty name in all. Blocks.
 std::vector<backup_status_record> backup_statuses(const snapshot& records, const principal& who,
-                                                  const std::string& project, bool with_volumes);
+                                                  const std::string& project, bool with_volumes,
+                                                  const std::string& report_id = {});
 
 /// An empty report is erased.
 outcome<batch> plan_replica_report(const message<schema::ReplicaReport>& report);

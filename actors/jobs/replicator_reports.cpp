@@ -18,6 +18,8 @@ namespace {
 /// When each replica was updated, by the ID of its source.
 using replica_times = std::map<std::string, int64_t>;
 
+std::string report_id_of(const job_run& run) { return uuid_of(server_id(run.with.db) + run.job.name); }
+
 // In table::counters.
 std::string acknowledged_times_key(const job_record& job) { return job_state_prefix(*job.kind, job.name) + "reported"; }
 
@@ -46,7 +48,8 @@ outcome<void> replicator::find_replicas_ahead_of_source() {
   const auto acknowledged = acknowledged_times(run_);
   if (acknowledged.empty() || source_.is_own_cluster() || !source_.has_extension("troupe_backup_proof")) return {};
   std::set<std::string> forgotten;
-  for (const auto& status : TRY(source_.call("GET", "/1.0/backup-status?volumes=true&all-projects=true"))) {
+  const auto url = "/1.0/backup-status?volumes=true&all-projects=true&replica-report=" + report_id_of(run_);
+  for (const auto& status : TRY(source_.call("GET", url))) {
     auto id = status.value("id", "");
     auto shown_time = from_rfc3339(status.value("last_replica_at", "")).value_or(0);
     if (acknowledged.contains(id) && shown_time < acknowledged.at(id)) forgotten.insert(id);
@@ -64,7 +67,7 @@ bool replicator::is_ahead_of_source(const replica_state& replica) const {
 // A replica that is ahead of its source is left out of the report, so that the next run finds it again.
 void replicator::report_to_source() const {
   if (run_.is_dry || !source_.has_extension("troupe_backup_proof")) return;
-  nlohmann::json report{{"id", uuid_of(server_id(run_.with.db) + run_.job.name)},
+  nlohmann::json report{{"id", report_id_of(run_)},
                         {"name", in_project(own_name(run_.context.records(), run_.with.server_name), run_.job.name)}};
   replica_times times;
   for (const auto& [key, state] : all_replicas(run_)) {

@@ -4,6 +4,7 @@
 #include "actors/usage/usage.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "gateway/views/overview.hpp"
+#include "runtime/base/uuid.hpp"
 
 namespace troupe {
 namespace {
@@ -27,8 +28,10 @@ void get_backup_status(const rest_request& from) {
   reply_from_blocking_thread(from, [from]() -> outcome<std::string> {
     auto project = is_true(from.http->parameter("all-projects")) ? "" : from.project;
     json_list list;
-    auto statuses =
-        backup_statuses(from.with().db.read(), from.head->who, project, is_true(from.http->parameter("volumes")));
+    const std::string report_id{from.http->parameter("replica-report")};
+    if (!report_id.empty() && !is_uuid(report_id)) return fail(fault::invalid, "The replica report's ID is no UUID");
+    auto statuses = backup_statuses(from.with().db.read(), from.head->who, project,
+                                    is_true(from.http->parameter("volumes")), report_id);
     for (const auto& one : statuses) list.next() += to_json(one);
     return std::move(list).take();
   });

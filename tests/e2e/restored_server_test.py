@@ -1,7 +1,11 @@
 """A server or its database is restored from a copy. The replicas, backups and snapshots that are newer must not be lost."""
 
+import json
+import pathlib
+import re
 import shutil
 import unittest
+import uuid
 
 from jobs_e2e import BackupJob, volume_path
 from pair_e2e import Pair
@@ -36,6 +40,18 @@ class RestoredServer(Pair):
     def await_label(self, text):
         labels = self.near.dir / "storage-pools/default/.labels"
         eventually(lambda: run("grep", "-rq", text, labels, check=False).returncode == 0, f"a label with {text}")
+
+    def volume(self, *words):
+        return self.near.troupe("storage", "volume", *words)
+
+    def id_of(self, name):
+        return next(each["id"] for each in self.near.get("/1.0/ids") if each["type"] == "instance" and each["name"] == name)
+
+    def snapshots_at(self, path):
+        return [url.rpartition("/")[2] for url in self.near.get(f"/1.0/{path}/snapshots")]
+
+    def set_ephemeral(self, name, value):
+        self.near.troupe("query", "-X", "PATCH", f"/1.0/instances/{name}", "-d", json.dumps({"ephemeral": value}))
 
     def test_older_data_does_not_overwrite_a_replica(self):
         name = self.stopped("db", "january")
@@ -72,6 +88,21 @@ class RestoredServer(Pair):
         job("run")
         self.assertEqual(replicated(kept, "kept"), ("june", "june"))
 
+    def test_the_report_of_another_standby_does_not_hide_the_restore(self):
+        name = self.stopped("db", "january")
+        token = self.near.lxc_out("config", "trust", "add", "--name", "second").splitlines()[-1]
+        self.far.troupe("replication-job", "create", "second", f"source.token={token}", f"instances={name}")
+        self.addCleanup(self.far.troupe, "replication-job", "delete", "second")
+        self.far.troupe("replication-job", "run", "second")
+        self.save(self.near.dir)
+        self.write(name, "june")
+        self.far.troupe("replication-job", "run", "second")
+        self.restore(self.near.dir)
+        report = {"id": str(uuid.uuid4()), "name": "other/job", "replicas": [{"id": self.id_of(name), "updated_at": "2040-01-01T00:00:00Z"}]}
+        self.near.troupe("query", "-X", "POST", "/1.0/replica-reports", "-d", json.dumps(report))
+        self.assertIn("restored from a copy", self.far.troupe("replication-job", "run", "second", check=False).stderr)
+        self.assertEqual(self.read(name), "june")
+
     def test_a_backup_of_older_data_does_not_replace_the_latest_one(self):
         name = self.stopped("web", "january")
         job = BackupJob(self.near, "nightly", {"instances": name, "keep.last": "1"})
@@ -86,39 +117,116 @@ class RestoredServer(Pair):
         job.run()
         self.assertEqual(backups(), [("june", False)], "a restart alone pins nothing")
         self.restore(self.near.dir)
+        away = pathlib.Path(job.repository).rename(self.folder / "away")
+        self.assertNotEqual(job.command("run", check=False).returncode, 0)
+        away.rename(job.repository)
         self.assertIn("restored from a copy", job.command("run").stderr)
         self.assertEqual(backups(), [("june", True), ("january", False)])
 
-    def test_recover_says_where_the_snapshots_are(self):
-        former, renamed, other, rescued = self.stopped("former", "old"), self.name("renamed"), self.stopped("other"), self.name("rescued")
+    def test_a_renamed_instance_and_volume_come_back_with_their_snapshots(self):
+        former, renamed, rescued = self.stopped("former", "old"), self.name("renamed"), self.name("rescued")
         self.near.troupe("snapshot", former, "monday")
+        self.volume("create", "default", "before")
+        self.addCleanup(self.volume, "delete", "default", "after")
+        self.volume("snapshot", "default", "before", "monday")
         self.save(self.near.dir / "database")
+        its_id = self.id_of(former)
         self.write(former, "new")
         self.near.troupe("rename", former, renamed)
-        self.near.troupe("snapshot", other, "tuesday")
-        self.await_label(renamed)
-        self.await_label("tuesday")
+        self.volume("rename", "default", "before", "after")
+        self.await_label(f"of:.*{renamed}")
+        self.await_label("of:.*after")
         self.restore(self.near.dir / "database")
+        self.assertIn("not found", self.near.troupe("delete", former, check=False).stderr)
+        eventually(lambda: former in str(self.near.get("/1.0/warnings?recursion=1")), "the warning")
+        self.near.troupe("recover", "--auto")
+        self.assertEqual(self.id_of(renamed), its_id)
+        self.near.troupe("copy", f"{renamed}/monday", rescued)
+        self.assertEqual([self.read(name, daemon=self.near) for name in (rescued, renamed)], ["old", "new"])
+        self.assertEqual(self.snapshots_at("storage-pools/default/volumes/custom/after"), ["monday"])
+
+    def test_an_old_ephemeral_entry_does_not_delete_a_later_disk(self):
+        replaced, kept = self.stopped("replaced", "old"), self.stopped("kept", "kept")
+        for name in (replaced, kept):
+            self.set_ephemeral(name, True)
+            self.near.troupe("start", name)
+        run("cp", "-a", self.near.dir / "database", self.saved)
+        self.set_ephemeral(kept, False)
+        self.near.troupe("stop", kept, "--force")
+        self.near.troupe("delete", replaced, "--force")
+        self.near.troupe("copy", kept, replaced, "--config", "user.note=later")
+        self.write(replaced, "new")
+        self.await_label("later")
+        self.restore(self.near.dir / "database")
+        self.near.troupe("recover", "--auto")
+        self.assertEqual([self.near.get(f"/1.0/instances/{name}")["ephemeral"] for name in (replaced, kept)], [False, False])
+        self.assertEqual([self.read(name, daemon=self.near) for name in (replaced, kept)], ["new", "kept"])
+
+    def test_newer_snapshots_are_listed(self):
+        name = self.stopped("web", "old")
+        self.volume("create", "default", "files")
+        self.addCleanup(self.volume, "delete", "default", "files")
+        for snapshot in ("deleted", "renamed"):
+            self.near.troupe("snapshot", name, snapshot)
+        self.save(self.near.dir / "database")
+        self.write(name, "new")
+        self.near.troupe("delete", f"{name}/deleted")
+        self.near.troupe("rename", f"{name}/renamed", f"{name}/other")
+        for snapshot in ("deleted", "renamed", "tuesday"):
+            self.near.troupe("snapshot", name, snapshot)
+        (volume_path(self.near, "files") / "file").write_text("wednesday")
+        self.volume("snapshot", "default", "files", "wednesday")
+        (volume_path(self.near, "files") / "file").write_text("later")
+        self.await_label("wednesday")
+        self.restore(self.near.dir / "database")
+
+        contents = {}
+        for snapshot in self.snapshots_at(f"instances/{name}"):
+            self.near.troupe("restore", name, snapshot)
+            contents[re.sub(r"-\w{8}$", "-SUFFIX", snapshot)] = self.read(name, daemon=self.near)
+        self.assertEqual(contents, {"renamed": "old", "deleted": "new", "renamed-SUFFIX": "new", "tuesday": "new"})
+        self.volume("restore", "default", "files", "wednesday")
+        self.assertEqual((volume_path(self.near, "files") / "file").read_text(), "wednesday")
+
+    def test_a_current_copy_of_the_database_stays_as_it_is(self):
+        name = self.stopped("web")
+        self.near.troupe("snapshot", name, "monday")
+        self.await_label("monday")
+        self.save(self.near.dir / "database")
+        before = self.near.get("/1.0/ids?all-projects=true")
+        self.restore(self.near.dir / "database")
+        self.assertEqual(self.near.get("/1.0/ids?all-projects=true"), before)
+
+    def test_recover_says_where_the_snapshots_are_if_the_files_were_overwritten(self):
+        former, renamed = self.stopped("former", "old"), self.name("renamed")
+        self.near.troupe("snapshot", former, "monday")
+        self.save(self.near.dir / "database")
+        self.near.troupe("rename", former, renamed)
+        self.await_label(renamed)
+        self.clear_host()
+        shutil.copytree(self.saved, self.near.dir / "database", dirs_exist_ok=True)
+        self.near.start()
         said = self.near.troupe("recover", "--auto").stdout
         self.assertRegex(said, rf'older snapshots of the container "{renamed}" .* former name, default/{former}\.')
-        self.assertRegex(said, rf'1 snapshots .* "{other}" .* newer than the database')
-        self.near.troupe("copy", f"{former}/monday", rescued)
-        self.near.troupe("delete", former)
-        self.assertEqual([self.read(name, daemon=self.near) for name in (rescued, renamed)], ["old", "new"])
-        [unlisted] = (self.near.dir / "storage-pools/default/snapshots").iterdir()
-        shutil.rmtree(unlisted)  # it would keep the pool from being deleted
 
     def test_the_dry_run_of_recover_names_a_missing_acl(self):
         self.save(self.near.dir / "database")
         name = self.stopped("guarded")
         self.near.troupe("network", "acl", "create", "web")
         self.near.troupe("config", "device", "override", name, "eth0", "security.acls=web")
-        self.await_label("security.acls")
+        self.near.troupe("network", "acl", "create", "all")
+        self.near.troupe("network", "create", "guarded0", "security.acls=all", "ipv4.address=10.231.7.1/24", "ipv6.address=none")
+        self.addCleanup(self.near.troupe, "network", "delete", "guarded0", check=False)
+        self.near.troupe("network", "attach", "guarded0", name, "eth1")
+        self.await_label("guarded0")
         self.restore(self.near.dir / "database")
-        self.assertIn('until you create its network ACL "web"', self.near.troupe("recover", "--dry-run").stdout)
-        self.near.troupe("network", "acl", "create", "web")
+        plan = self.near.troupe("recover", "--dry-run").stdout
+        for acl in ("web", "all"):
+            self.assertIn(f'until you create its network ACL "{acl}"', plan)
+            self.near.troupe("network", "acl", "create", acl)
         self.assertNotIn("ACL", self.near.troupe("recover", "--auto").stdout)
         self.assertEqual(self.read(name, daemon=self.near), "first")
+        self.near.troupe("network", "detach", "guarded0", name)
 
 
 if __name__ == "__main__":

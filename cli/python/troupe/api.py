@@ -293,9 +293,9 @@ class Api(Routes):
         """Start an action of a backup job."""
         return cast("Started", await self._send("POST", f"/1.0/backup-jobs/{part(name)}/state", body, {"target": target}, {"Idempotency-Key": idempotency_key, "Traceparent": traceparent, "X-Troupe-If-ID": x_troupe_if_id, "X-Troupe-If-Version": x_troupe_if_version}))
 
-    async def get_backup_status(self, *, all_projects: bool | None = None, project: str | None = None, volumes: bool | None = None) -> list[m.BackupStatus]:
+    async def get_backup_status(self, *, all_projects: bool | None = None, project: str | None = None, replica_report: str | None = None, volumes: bool | None = None) -> list[m.BackupStatus]:
         """List the last snapshot, backup and replica of each instance and volume."""
-        return cast("list[m.BackupStatus]", await self._send("GET", "/1.0/backup-status", None, {"all-projects": all_projects, "project": project, "volumes": volumes}, {}))
+        return cast("list[m.BackupStatus]", await self._send("GET", "/1.0/backup-status", None, {"all-projects": all_projects, "project": project, "replica-report": replica_report, "volumes": volumes}, {}))
 
     async def get_certificates(self, *, with_access_entitlements: str | None = None, recursion: int | None = 1) -> list[m.Certificate]:
         """List the trusted certificates."""
