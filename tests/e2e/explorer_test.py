@@ -62,7 +62,7 @@ class Scripts(unittest.TestCase):
     def test_a_script_is_read_as_it_was_written(self):
         for seed in range(20):
             script, _ = generate(seed)
-            self.assertEqual(Script.parse(script.text("a comment")), script)
+            self.assertEqual(Script.parse(script.text("a comment\nof two lines")), script)
 
     def test_a_wrong_script_is_refused_with_the_cause(self):
         head = "setting one-server dir dir\n"
@@ -243,6 +243,43 @@ class Checks(unittest.TestCase):
             "backup-job prune": "rm -r /mnt/backups/nightly; exit",
             "recover": "$real recover --auto; $real config set web user.note=x; echo 'Error: Internal error' >&2; exit 1"})
         self.assertLessEqual({("backup-job prune nightly", 2, "backups-unlisted"), ("lose-database a", 2, "effect-missing")}, found)
+
+    def test_an_old_database_that_loses_a_snapshot(self):
+        found = self.findings_of("""setting one-server dir dir
+            troupe create guest web
+            troupe snapshot web monday
+            world copy-database a
+            troupe rename web db
+            troupe snapshot db tuesday
+            world restore-database a""", {"recover": '$real "$@"; $real delete db/tuesday; exit'})
+        self.assertEqual(found, {("restore-database a", 2, "instance-snapshot-vanished")})
+
+    def test_a_recovered_trash_entry_that_writes_to_a_live_volume(self):
+        found = self.findings_of("""setting one-server dir dir
+            troupe create guest web
+            troupe create guest db
+            troupe storage volume create main data
+            troupe storage volume attach main data web extra /mnt/one
+            troupe storage volume attach main data db extra /mnt/one
+            troupe delete web --trash
+            world lose-database a""", {
+            "recover": '$real "$@"; $real config device unset $($real list trash- --format csv --columns n) extra readonly; exit'})
+        self.assertIn(("lose-database a", 2, "effect-missing"), found)
+
+    def test_a_stale_replica_and_a_move_that_hides_a_volume(self):
+        found = self.findings_of("""setting two-servers dir dir
+            troupe create guest web
+            troupe snapshot web monday
+            on b troupe replication-job create standby source.token=$TOKEN projects=default
+            on b troupe replication-job run standby
+            troupe create guest db
+            troupe storage volume create main data
+            on b troupe storage volume create main data
+            troupe storage volume attach main data db extra /mnt/one
+            troupe move db b:db""", {
+            "replication-job run standby": """$real "$@"; $real query -X PATCH /1.0/instances/web/snapshots/monday -d '{"expires_at": "2040-01-01T00:00:00Z"}'; exit""",
+            "move db": '$real "$@" >/dev/null 2>&1; exit'})
+        self.assertLessEqual({("replication-job run standby", 2, "effect-missing"), ("move db b:db", 2, "disk-omitted")}, found)
 
     def test_a_scheduled_backup_belongs_to_the_step_in_which_it_comes_due(self):
         script = """setting one-server dir dir

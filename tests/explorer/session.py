@@ -58,6 +58,8 @@ class Session:
             self.report(number, self.run_step(number, step))
             if any(finding["promise"] == 7 for finding in self.result.findings):
                 return False  # the two servers differ from now on
+            if any(Command.read(line, "a", None).action.ends_run for line in step):
+                return False
         return True
 
     def run_final_checks(self):

@@ -1,20 +1,24 @@
-"""The loss of a database or a quorum. Each action includes the steps that the manual prescribes afterwards."""
+"""The loss of a database or a quorum, and the return to an older database. Each action includes the steps that the manual prescribes afterwards."""
 
+import contextlib
 import shutil
 import signal
 import time
 
+from generation.choosers import Missing, chooser
 from model.change import fields_of
 from model.command import action
-from model.effects import LosesDatabase, Manages, StaysOff
+from model.effects import EndsDaemon, LosesDatabase, Manages, StaysOff
 from model.refs import Ref
 from model.state import HOLDERS
 from world import settings
+from world.api import Unavailable
 from world.daemons import await_cluster, start
 from world.system import within
 
 LABEL_SECONDS = 3  # the labels of volumes are written in the background
 LEADER_SECONDS = 60
+AGE_OF_COPY = 8  # in steps; a later copy of the database would hardly differ
 
 
 class RecoversInstances(LosesDatabase):
@@ -78,6 +82,68 @@ def lose_database(world, command):
 @action("disasters", "lose-database {host}", name="lose_database", program="world", perform=lose_database, weight=2, runs_alone=True)
 def recover_database(command):
     return [RecoversInstances(Ref(command["host"], "*", "*"))]
+
+
+class RestoresDatabase(LosesDatabase):
+    """All settings may go back. The data stays, and so do the snapshots, some of them under their former names."""
+
+    def allows(self, difference, change):
+        return True
+
+    def gives_up(self, resource, change):
+        is_alike = resource.type.endswith("snapshot") and any(
+            each.body["created_at"] == resource.body["created_at"] for each in change.after.of_type(resource.type))
+        return is_alike or bool(successor_of(resource, change))
+
+
+def copy_database(world, command):
+    host = world.hosts[command["host"]]
+    host.end_daemon(signal.SIGKILL)
+    shutil.copytree(host.state / "database", host.disk / "database-copy", dirs_exist_ok=True)
+    start(world, [host])
+
+
+def holder_urls(host):
+    return {entry["id"]: entry["url"] for entry in host.api.get("/1.0/ids?all-projects=true") if entry["type"] in HOLDERS}
+
+
+def restore_database(world, command):
+    """What was deleted after the copy is listed again, so the operator deletes it."""
+    host = world.hosts[command["host"]]
+    copy = host.disk / "database-copy"
+    if not copy.exists():
+        return "there is no copy"
+    time.sleep(LABEL_SECONDS)
+    present = holder_urls(host)
+    host.end_daemon(signal.SIGKILL)
+    shutil.rmtree(host.state / "database")
+    shutil.copytree(copy, host.state / "database")
+    start(world, [host])
+    for url in [url for resource_id, url in holder_urls(host).items() if resource_id not in present]:
+        with contextlib.suppress(Unavailable):  # it may be protected
+            host.api.change("DELETE", url)
+    return world.client(host.name, ["troupe", "recover", "--auto"])
+
+
+@chooser
+def host_with_old_copy(draft):
+    copied_at = [number for number, step in enumerate(draft.steps) if step[0].words[0] == "copy-database"]
+    if not copied_at:
+        raise Missing("copy_database")
+    if draft.number - copied_at[-1] < AGE_OF_COPY:
+        raise Missing(None)
+    return draft.site
+
+
+@action("disasters", "copy-database {host}", name="copy_database", program="world", perform=copy_database, weight=0.1, runs_alone=True)
+def save_database(command):
+    return [EndsDaemon(Ref(command["host"], ""))]
+
+
+@action("disasters", "restore-database {host:host_with_old_copy}", name="restore_database", program="world", perform=restore_database, weight=3,
+        runs_alone=True, ends_run=True)
+def return_to_database(command):
+    return [RestoresDatabase(Ref(command["host"], "*", "*")), EndsDaemon(Ref(command["host"], ""))]
 
 
 @action("disasters", "recover --auto", has_plan=True)

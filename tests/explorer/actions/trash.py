@@ -55,6 +55,8 @@ def trash_empty(command):
 class Reverts(Effect):
     """The resources that the plan names may change. Their data must stay, or go to the trash."""
 
+    is_unbounded = True
+
     def allows(self, difference, change):
         resource = difference.resource
         return any(each.mentions(resource.ref.name, resource.ref.parent.name) for each in change.executions) or difference.what == "updated"

@@ -21,7 +21,7 @@ FOR_TENANTS = {CORE, "snapshots", "copies", "volumes", "archives", "trash", "key
 FOR_VMS = {"snapshots", "copies", "archives", "images", "trash", "backups", "boot", "remote", "replication", "cluster", "member-loss", "disasters",
            *WORLD_FEATURES}  # the others need a container, or change the profile with which a VM reports
 SERVER_COMMANDS = ("project", "storage create", "cluster", "auth", "sink", "backup-job", "replication-job", "recover")  # they need no --project
-SHARES = {"crashes": 0.4, "time": 0.5, "races": 0.15, "disasters": 0.2}  # of the commands, compared with another feature
+SHARES = {"crashes": 0.4, "time": 0.5, "races": 0.15, "disasters": 0.4}  # of the commands, compared with another feature
 MISTAKES = 0.06  # the share of commands with an empty or misspelt name, or in the wrong project
 MISTAKES_IN_DELETIONS = 0.25  # there, a mistake does the most harm
 OPTION_CHANCE = 0.25
@@ -94,6 +94,7 @@ class Generator:
         self.sketch = Sketch(self.setting)
         self.weights = self._choose_actions()
         self.steps, self.recent = [], []
+        self.has_ended = False
 
     @property
     def number(self):
@@ -121,7 +122,7 @@ class Generator:
     def script(self):
         count = STEPS // 2 if self.has_vms else STEPS  # a boot takes seconds
         for _ in range(10 * count):
-            if len(self.steps) < count:
+            if len(self.steps) < count and not self.has_ended:
                 self._add_step()
         return Script(self.setting, self.drivers, tuple(self.steps), self.has_vms)
 
@@ -138,7 +139,9 @@ class Generator:
 
     def _append(self, lines):
         for line in lines:
-            effects = Command.read(line, self.setting.site_of(line.user), self.sketch).effects()
+            command = Command.read(line, self.setting.site_of(line.user), self.sketch)
+            self.has_ended |= command.action.ends_run
+            effects = command.effects()
             for effect in effects if all(effect.is_likely(self.sketch) for effect in effects) else ():
                 effect.imagine(self.sketch)
             self.recent = [*self.recent, *(ref for effect in effects for ref in effect.refs() if "*" not in ref.path)][-4:]

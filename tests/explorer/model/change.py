@@ -9,7 +9,7 @@ from model.state import Resource
 SETTINGS = ("config", "devices", "properties")
 COMPUTED_FIELDS = {"expanded_config", "expanded_devices", "used_by", "status", "status_code", "conditions", "last_used_at", "size", "message",
                    "roles", "database", "location", "locations", "name", "project", "aliases", "state", "snapshots", "backups", "pool", "start_error",
-                   "members"}
+                   "members", "identities", "identity_provider_groups"}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -135,7 +135,10 @@ class Change:
             return []
         certain = []
         for execution in self.executions:
-            others = [ref for other in self.executions if other is not execution for effect in other.effects for ref in effect.refs()]
+            other_effects = [effect for other in self.executions if other is not execution for effect in other.effects]
+            if any(effect.is_unbounded for effect in other_effects):
+                continue
+            others = [ref for effect in other_effects for ref in effect.refs()]
             own = [ref for effect in execution.effects for ref in effect.refs()]
             is_alone = not any(one.covers(other) or other.covers(one) for one in own for other in others)
             is_checked = execution.command.program != "lxc" and not execution.command.leaves_name_to_server

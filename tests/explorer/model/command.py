@@ -29,6 +29,7 @@ class Action:
     weight: float = 1
     has_plan: bool = False  # it takes --dry-run
     runs_alone: bool = False  # no other command runs at the same time
+    ends_run: bool = False  # nothing can be checked after its step
     perform: object = None  # what the world does: a function of the world and the command
 
     def fields_in(self, words):

@@ -18,8 +18,8 @@ def sources_at(ref, change):
     backups = sorted(change.before.below(ref.parent.child("backups")), key=lambda backup: backup.body["created_at"])
     namesakes = {each.id for each in change.before.of_type(*HOLDERS) if each.ref.name == ref.name}
     latest = {backup.body["resource_id"]: backup for backup in backups}
-    named = {backup.body["resource_id"] for backup in backups if backup.body["name"] == ref.name}
-    return [backup for resource_id, backup in latest.items() if resource_id in named | namesakes]
+    last_with_name = {backup.body["resource_id"]: backup for backup in backups if backup.body["name"] == ref.name}
+    return [*(last_with_name | {resource_id: latest[resource_id] for resource_id in namesakes & latest.keys()}).values()]
 
 
 @dataclasses.dataclass(frozen=True)

@@ -21,6 +21,7 @@ class Effect:
     kills = False  # guests may end without their grace period
     interrupts = False  # it ends a daemon
     survives_failure = False  # it may happen although the command fails
+    is_unbounded = False  # it can change resources that the command does not name
     is_required = False  # nothing justifies a refusal, so it is checked after one too
 
     def refs(self):

@@ -79,7 +79,7 @@ class Script:
         return dataclasses.replace(self, drivers=for_cluster(drivers) if self.setting.is_cluster else drivers)
 
     def text(self, *comments):
-        head = [FIRST_LINE, *(f"# {comment}" for comment in comments), f"setting {self.head}"]
+        head = [FIRST_LINE, *(f"# {line}" for comment in comments for line in comment.splitlines()), f"setting {self.head}"]
         return "\n".join(head + [text_of(step) for step in self.steps]) + "\n"
 
 

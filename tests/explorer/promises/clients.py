@@ -22,8 +22,8 @@ RELEASED_DIFFERENCES = [
 
 
 def is_comparable(line, command):
-    """Each server has its own bystander, and chooses another name for an instance."""
-    if "$BYSTANDER" in str(line):
+    """Each server has its own address and bystander, and chooses another name for an instance."""
+    if "$BYSTANDER" in str(line) or re.search(r"\b10\.77\.0\.[12]\b", str(line)):
         return False
     is_unnamed = command.leaves_name_to_server and command.words[0] in ("launch", "create", "copy")
     return not is_unnamed and not any(re.match(pattern, " ".join(command.words)) for pattern in RELEASED_DIFFERENCES)
