@@ -8,6 +8,7 @@
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/expander.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_homes.hpp"
@@ -86,12 +87,15 @@ std::vector<std::string> pools_with_loop_files(const services& with) {
   return out;
 }
 
-// A dir pool has no loop file, so that belongs to an earlier pool of its name.
+// A dir pool without a size has no loop file, so that belongs to an earlier pool of its name.
 std::vector<std::string> hidden_loop_files(const services& with) {
+  const auto is_plain_directory = [](schema::PoolSpec::Reader pool) {
+    return view(pool.getDriver()) == "dir" && !to_map(pool.getConfig()).contains("size");
+  };
   std::vector<std::string> out;
   for (const auto& name : pools_with_loop_files(with)) {
-    auto pool = load<schema::PoolSpec>(with.db.read(), table::pools, name);
-    if (pool && pool->read([](auto p) { return view(p.getDriver()) == "dir"; }))
+    auto pool = load<schema::PoolSpec>(with.db.read(), table_here(with.db.read(), table::pools), name);
+    if (pool && pool->read(is_plain_directory))
       out.push_back("The pool in " + with.dir.disks + '/' + name +
                     ".img: another pool has its name. Keep the file, and first run: troupe storage delete " + name);
   }

@@ -240,6 +240,8 @@ class Recovery(DaemonTest):
         daemon.troupe("storage", "delete", "default")
         daemon.troupe("recover", "--auto")
         self.assertEqual(daemon.troupe("storage", "volume", "file", "pull", "default", "data/file", "-").stdout, "rows")
+        daemon.troupe("storage", "create", "sized", "dir", "size=128MiB")
+        self.assertNotIn("sized.img", daemon.troupe("recover", "--auto").stdout)
 
 
 if __name__ == "__main__":
