@@ -20,6 +20,14 @@ class RestoresVolumes(MayDelete):
         return any(change.before.source_of(each, disk) == resource.ref for each in instances for disk in each.writable_disks().values())
 
 
+class TakesSnapshot(Creates):
+    """It may have expired at once."""
+
+    def unmet(self, change):
+        parent = change.before.resources.get(self.ref.parent)
+        return () if parent and parent.config.get("snapshots.expiry") == "0d" else super().unmet(change)
+
+
 def volume_snapshots(command):
     return command.at("storage-pools/*/volumes/custom/*/snapshots/*")
 
@@ -28,7 +36,7 @@ def volume_snapshots(command):
 @action("snapshots archives remote", "snapshot {instance} {snapshot:new}", "--reuse", WITH_VOLUMES, weight=3)
 def snapshot(command):
     created = command.ref("snapshot")
-    return [Creates(created), *[MayDelete(created)] * command.has("--reuse")]
+    return [TakesSnapshot(created), *[MayDelete(created)] * command.has("--reuse")]
 
 
 @action("snapshots", "snapshot restore {instance} {snapshot}", name="snapshot_restore", has_plan=True)
@@ -57,7 +65,7 @@ def retention_apply(command):
 
 @action("snapshots volumes", "storage volume snapshot {pool} {volume} {snapshot:new_volume_snapshot}", weight=2)
 def volume_snapshot(command):
-    return [Creates(command.ref("volume_snapshot"))]
+    return [TakesSnapshot(command.ref("volume_snapshot"))]
 
 
 @action("snapshots volumes", "storage volume restore {pool} {volume} {snapshot:volume_snapshot}", "--trash", has_plan=True)

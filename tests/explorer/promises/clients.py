@@ -16,6 +16,8 @@ OWN_VALUES = re.compile(r".*_at|source|target|core\.https_address|ipv[46]\.addre
 RELEASED_DIFFERENCES = [
     r"file push [^-]\S* \S+/srv$",  # a directory as the target, without a slash
     r"publish .*--reuse",
+    r"network attach-profile",
+    r"(profile|project|network|storage volume) create .*<<<",  # lxc ignores its standard input
     r"image alias create",  # its action names the image by an alias
     r"storage volume rename \S+ \S*/",  # its action gives the snapshot's new name without the volume's
 ]
@@ -25,8 +27,11 @@ def is_comparable(line, command):
     """Each server has its own address and bystander, and chooses another name for an instance."""
     if "$BYSTANDER" in str(line) or re.search(r"\b10\.77\.0\.[12]\b", str(line)):
         return False
+    if command.words[0] == "publish" and command.ref("alias") in command.view.resources:
+        return False  # a released difference
     is_unnamed = command.leaves_name_to_server and command.words[0] in ("launch", "create", "copy")
-    return not is_unnamed and not any(re.match(pattern, " ".join(command.words)) for pattern in RELEASED_DIFFERENCES)
+    text = " ".join(command.words) + " <<<" * bool(command.stdin)
+    return not is_unnamed and not any(re.match(pattern, text) for pattern in RELEASED_DIFFERENCES)
 
 
 def after_step(change):

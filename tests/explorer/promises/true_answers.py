@@ -43,7 +43,7 @@ def check_answer(execution, change):
     elif outcome.status != 0 and not outcome.text.strip() and not may_be_silent:
         yield Finding(4, "no-cause", f"the command ends with {outcome.status}, and names no cause")
     elif outcome.status == 0 and execution.command.leaves_name_to_server and len(change.executions) == 1:
-        is_creation = any(type(effect) in (Creates, Copies) for effect in execution.effects)
+        is_creation = any(isinstance(effect, Creates) or type(effect) is Copies for effect in execution.effects)
         if is_creation and not any(difference.what == "created" for difference in change.differences):
             yield Finding(4, "effect-missing", "the command accepts an empty name, and creates nothing")
 
