@@ -46,12 +46,11 @@ outcome<std::vector<labelled_resource>> read_pool(const services& with, const st
   std::vector<labelled_resource> out;
   for (auto& label : TRY(read_all_things(with.db, pool, *driver))) {
     const auto records = with.db.read();
-    std::optional<record_key> record;
-    if (has_record(records, pool, label.volume))
-      record = record_of_volume(records, pool, volume_words(label.volume));
-    else if (!is_lost(records, pool, *driver, label.volume))
-      continue; // an unfinished operation will rename or destroy it
-    out.emplace_back(std::move(label), std::move(record), driver);
+    auto record = has_record(records, pool, label.volume) ? record_of_volume(records, pool, volume_words(label.volume))
+                                                          : std::nullopt;
+    // Any other belongs to an entry of the trash, or to an unfinished operation.
+    if (record || is_lost(records, pool, *driver, label.volume))
+      out.emplace_back(std::move(label), std::move(record), driver);
   }
   return out;
 }
