@@ -59,18 +59,29 @@ bool confirms_its_record(const snapshot& records, const labelled_resource& found
   return found.record && id_of_record(records, *found.record).id == found.label.resource_id;
 }
 
-/// Those whose names belong to other volumes now, and those whose volumes have other names.
-std::set<record_key> outdated_records(const snapshot& records, const std::vector<labelled_resource>& all) {
+/// Empty unless that is the record of an instance or a custom volume.
+std::string pool_of_record(const snapshot& records, const record_key& of) {
+  const auto bytes = records.get(of.first, of.second);
+  const auto pool_of = [](auto spec) { return text(spec.getPool()); };
+  if (bytes && of.first == table::instances) return spec_record::from_bytes(*bytes).read(pool_of);
+  if (bytes && of.first == table::custom_volumes) return volume_record::from_bytes(*bytes).read(pool_of);
+  return {};
+}
+
+/// The records whose name or ID is on another volume, and that no longer have their own.
+std::set<record_key> outdated_records(const snapshot& records, const std::vector<labelled_resource>& all,
+                                      const std::set<std::string>& read_pools) {
   std::set<record_key> out;
   for (const auto& found : all) {
-    if (found.label.resource_id.empty()) continue; // its label had not been written yet
     if (found.record) out.insert(*found.record);
+    if (found.label.instance) out.emplace(table::instances, in_project(found.label.project, found.label.name));
     if (const auto with_its_id = record_with_id(records, found.label.resource_id)) out.insert(*with_its_id);
   }
-  std::erase_if(out,
-                [](const auto& key) { return key.first != table::instances && key.first != table::custom_volumes; });
-  for (const auto& found : all)
-    if (found.record && confirms_its_record(records, found)) out.erase(*found.record);
+  for (const auto& found : all) {
+    const bool lacks_label = found.label.resource_id.empty(); // the daemon has stopped before it wrote one
+    if (found.record && (lacks_label || confirms_its_record(records, found))) out.erase(*found.record);
+  }
+  std::erase_if(out, [&](const auto& key) { return !read_pools.contains(pool_of_record(records, key)); });
   return out;
 }
 
@@ -133,17 +144,20 @@ struct reconciliation {
 reconciliation compare_with_pools(const services& with) {
   reconciliation out;
   std::vector<labelled_resource> all;
+  std::set<std::string> read_pools;
   for (const auto& pool : keys_of(with.db.read(), table::pools)) {
     log().info("The database is a copy; comparing it with the storage pool {}", pool);
     const auto found = read_pool(with, pool);
-    if (found)
-      all.append_range(*found);
-    else
+    if (!found) {
       log().warn("Cannot compare the database with the storage pool {}: {}", pool, found.error().message);
-    out.has_read_all_pools &= found.has_value();
+      out.has_read_all_pools = false;
+      continue;
+    }
+    all.append_range(*found);
+    read_pools.insert(pool);
   }
   const auto records = with.db.read();
-  const auto outdated = outdated_records(records, all);
+  const auto outdated = outdated_records(records, all, read_pools);
   for (const auto& key : outdated) {
     erase_with_parts(out.change, records, key);
     if (key.first == table::instances) out.change.writes.push_back(erase(table::statuses, key.second));

@@ -162,6 +162,19 @@ class RestoredServer(Pair):
         self.assertEqual([self.near.get(f"/1.0/instances/{name}")["ephemeral"] for name in (replaced, kept)], [False, False])
         self.assertEqual([self.read(name, daemon=self.near) for name in (replaced, kept)], ["new", "kept"])
 
+    def test_a_later_namesake_on_another_pool_is_recovered(self):
+        self.near.troupe("storage", "create", "other", "dir")
+        self.addCleanup(self.near.troupe, "storage", "delete", "other")
+        name = self.stopped("twice", "old")
+        self.save(self.near.dir / "database")
+        self.near.troupe("delete", name)
+        self.near.troupe("create", "busybox", name, "--storage", "other")
+        self.write(name, "new")
+        eventually(lambda: list(self.near.dir.glob("storage-pools/other/.labels/containers/*")), "its label")
+        self.restore(self.near.dir / "database")
+        self.near.troupe("recover", "--auto")
+        self.assertEqual(self.read(name, daemon=self.near), "new")
+
     def test_newer_snapshots_are_listed(self):
         name = self.stopped("web", "old")
         self.volume("create", "default", "files")
