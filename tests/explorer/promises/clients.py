@@ -18,6 +18,7 @@ RELEASED_DIFFERENCES = [
     r"publish .*--reuse",
     r"network attach-profile",
     r"(profile|project|network|storage volume) create .*<<<",  # lxc ignores its standard input
+    r"image import",  # of an image that the server has
     r"image alias create",  # its action names the image by an alias
     r"storage volume rename \S+ \S*/",  # its action gives the snapshot's new name without the volume's
 ]
@@ -27,11 +28,26 @@ def is_comparable(line, command):
     """Each server has its own address and bystander, and chooses another name for an instance."""
     if "$BYSTANDER" in str(line) or re.search(r"\b10\.77\.0\.[12]\b", str(line)):
         return False
-    if command.words[0] == "publish" and command.ref("alias") in command.view.resources:
-        return False  # a released difference
+    if differs_by_state(command):
+        return False
     is_unnamed = command.leaves_name_to_server and command.words[0] in ("launch", "create", "copy")
     text = " ".join(command.words) + " <<<" * bool(command.stdin)
     return not is_unnamed and not any(re.match(pattern, text) for pattern in RELEASED_DIFFERENCES)
+
+
+def differs_by_state(command):
+    """The released differences that only show with an existing alias, or in the refresh of a copy with other settings."""
+    resources = command.view.resources
+    if command.words[0] == "publish":
+        return command.ref("alias") in resources
+    if command.action.name != "refresh":
+        return False
+    source, target = resources.get(command.ref("instance")), resources.get(command.target("instance"))
+    return bool(source and target) and own_fields(source) != own_fields(target)
+
+
+def own_fields(resource):
+    return {field: value for field, value in fields_of(resource.body).items() if value and not OWN_VALUES.fullmatch(field[-1])}
 
 
 def after_step(change):
@@ -58,7 +74,7 @@ def facts_of(state, site):
             continue
         name = str(dataclasses.replace(ref, site=""))[1:]
         facts[name] = resource.status or "there"
-        facts |= {f"{name} {'.'.join(field)}": value for field, value in fields_of(resource.body).items() if value and not OWN_VALUES.fullmatch(field[-1])}
+        facts |= {f"{name} {'.'.join(field)}": value for field, value in own_fields(resource).items()}
         if content := state.contents.get(resource.key):
             facts |= {f"{name} {path}": text for path, text in content.files}
     return facts
