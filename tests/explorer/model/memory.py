@@ -37,6 +37,11 @@ def has_size_limit(holder):
     return any(config.get("size", "0") not in ("0", "1TiB") for config in (holder.config, *holder.devices("disk").values()))
 
 
+def has_boot_delay(state):
+    """The operator's boot order applies to all tenants."""
+    return any("boot.autostart.delay" in instance.config and instance.ref.project != "acme" for instance in state.of_type("instance"))
+
+
 class Memory:
     def __init__(self):
         self.instants = {}  # by the keys of the copies
@@ -48,6 +53,7 @@ class Memory:
         self.forgotten = set()  # the names of the networks and images that a lost database had, and whose files stay
         self.bystanders = {}  # the address of each of their instances
         self.has_booted = False  # whether a host or a daemon has started again
+        self.is_boot_delayed = False  # a delay that has begun goes on without its key or its instance
         self.awaits_start = set()  # the keys of the instances that ran when their host went down, and have not run since
         self.history = []  # the commands of each step, and the last record of each segment after it
         self.damaged_jobs = {}  # jobs whose repository the world has damaged, and whether a command has failed on it since
@@ -79,6 +85,9 @@ class Memory:
         self.history.append((commands, change.after.synced_afterwards))
         self._learn_new_copies(change)
         self.has_booted |= change.is_interrupted
+        if change.is_interrupted:
+            is_one_host = len(change.world.hosts) == 1  # otherwise another host may have booted
+            self.is_boot_delayed = any(map(has_boot_delay, (change.before, change.after))) or (self.is_boot_delayed and not is_one_host)
         running = {each.key for each in change.before.of_type("instance") if each.status in ("Running", "Frozen")}
         self.awaits_start = self.awaits_start | running if change.is_interrupted else self.awaits_start - running
         self.has_filled |= any(has_size_limit(holder) for holder in change.after.of_type("instance", "storage_volume"))

@@ -28,7 +28,7 @@ def after_step(change):
         if change.after.sees(host.name):
             yield from check_interfaces(host, change.after)
             yield from check_resolver(host)
-    if not is_delayed_by_operator(change.after):
+    if not change.memory.is_boot_delayed:
         yield from check_service(RUNNING, change.world, change.memory)
 
 
@@ -55,11 +55,6 @@ def check_resolver(host):
                 pass
     except OSError:
         yield Finding(5, "host-resolver", f"the host {host.name} does not reach its own resolver")
-
-
-def is_delayed_by_operator(state):
-    """The operator's boot order applies to all tenants."""
-    return any("boot.autostart.delay" in instance.config and instance.ref.project != "acme" for instance in state.of_type("instance"))
 
 
 def guest_of(ref, world):
