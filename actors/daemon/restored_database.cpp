@@ -3,6 +3,7 @@
 #include "actors/archives/lost_things.hpp"
 #include "actors/cluster/membership.hpp"
 #include "actors/messaging/warnings.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/members.hpp"
 #include "actors/records/versioned_ids.hpp"
 #include "actors/storage/pools.hpp"
@@ -145,7 +146,8 @@ reconciliation compare_with_pools(const services& with) {
   reconciliation out;
   std::vector<labelled_resource> all;
   std::set<std::string> read_pools;
-  for (const auto& pool : keys_of(with.db.read(), table::pools)) {
+  const auto pools = keys_of(with.db.read(), table::pools);
+  for (const auto& pool : pools) {
     log().info("The database is a copy; comparing it with the storage pool {}", pool);
     const auto found = read_pool(with, pool);
     if (!found) {
