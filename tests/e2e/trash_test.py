@@ -163,14 +163,14 @@ class Trash(Api, HttpsTest):
             self.daemon.troupe("storage", "volume", "create", "tight", name)
         self.addCleanup(self.must, "DELETE", volume)
         self.daemon.troupe("storage", "volume", "delete", "tight", "old", "--trash")
-        file.write_bytes(b"x" * 18 * MIB)
+        file.write_bytes(b"x" * 17 * MIB)  # with its snapshot, it must stay below 90 % of the pool
         self.must("POST", f"{volume}/snapshots", {"name": "one"})
-        file.write_bytes(b"y" * MIB)
+        file.write_bytes(b"y" * 3 * MIB)
         self.assertIn("too full", self.error_of("storage", "volume", "restore", "tight", "live", "one", "--trash"))
-        eventually(lambda: shutil.disk_usage(file).used < 20 * MIB, "the space of the refused copy")
+        eventually(lambda: shutil.disk_usage(file).used < 21 * MIB, "the space of the refused copy")
         self.daemon.troupe("project", "set", "default", "trash.mode=all")
         self.assertIn("too full", self.refusal("PUT", volume, {"restore": "one"}))
-        self.assertEqual((file.read_bytes() == b"y" * MIB, self.names()), (True, ["old"]))
+        self.assertEqual((file.read_bytes() == b"y" * 3 * MIB, self.names()), (True, ["old"]))
 
     def test_a_restore_that_is_refused_for_space_leaves_the_instance_running(self):
         disk = self.small_pool("narrow")
