@@ -36,14 +36,21 @@ def is_comparable(line, command):
 
 
 def differs_by_state(command):
-    """The released differences that only show with an existing alias, or in the refresh of a copy with other settings."""
+    """The released differences that need an existing alias, a volume in use, or a copy with other settings."""
     resources = command.view.resources
     if command.words[0] == "publish":
         return command.ref("alias") in resources
+    if command.action.name == "volume_move":
+        return is_attached(command.ref("volume"), command.view)
     if command.action.name != "refresh":
         return False
     source, target = resources.get(command.ref("instance")), resources.get(command.target("instance"))
     return bool(source and target) and own_fields(source) != own_fields(target)
+
+
+def is_attached(volume, state):
+    users = state.of_type("instance", "profile")
+    return any(device.get("source") == volume.name for each in users for device in (each.body.get("devices") or {}).values())
 
 
 def own_fields(resource):
