@@ -74,6 +74,9 @@ def may_leave_parent(snapshot, change):
 def may_leave_trash(entry, change):
     is_restored = any("trash/" in ref.path and ref.covers(entry.ref) for effect in change.possible_effects() for ref in effect.refs())
     is_back = (entry.ref.site, entry.body["resource_id"]) in change.new.keys() - change.old.keys()
+    if any(each.body["resource_id"] == entry.body["resource_id"] and each.body["reason"] == entry.body["reason"] == "deleted"
+           for each in change.resources_that_are("created", "trash_entry")):
+        return True  # a rollback has put it back
     has_lost_pool = any(pool.ref.name == entry.pool for pool in change.resources_that_are("deleted", "storage_pool"))
     if has_lost_pool and any(each.mentions(entry.body["name"]) for each in change.executions):
         return True  # beside another command, the deletion has no dry run

@@ -18,6 +18,7 @@ from world.witness import Witness
 COMMAND_SECONDS = 150
 TIMED_OUT = -1
 BACKUP_DIRECTORY = pathlib.Path("/mnt/backups")
+SWITCH_MAC = "02:00:00:00:00:fe"  # otherwise it has that of a port, and changes when that host goes off
 
 
 @dataclasses.dataclass(frozen=True)
@@ -56,7 +57,8 @@ class World:
         self._mount_disks(programs)
         self.programs = pathlib.Path("/mnt/programs") / programs.directory.name
         self.daemon = self.programs / (drivers.ceph_daemon() if "ceph" in script.drivers else programs.daemon)
-        run("ip", "-batch", "-", stdin=f"link set lo up\nlink add switch up type bridge mcast_snooping 0\naddress add {SWITCH_ADDRESS}/24 dev switch\n")
+        run("ip", "-batch", "-", stdin=f"link set lo up\nlink add switch address {SWITCH_MAC} up type bridge mcast_snooping 0\n"
+                                       f"address add {SWITCH_ADDRESS}/24 dev switch\n")
         self._add_files_of_clients(vm_image)
         self.ceph = drivers.start_ceph(self, SWITCH_ADDRESS) if "ceph" in script.drivers else None
         if "lvm" in script.drivers:
