@@ -251,12 +251,14 @@ std::vector<volume_id> unrecorded_volumes(const snapshot& records, const std::st
 struct pool_snapshots {
   size_t unlabelled = 0;
   labelled_snapshots of_instances, of_volumes;
-
-  pool_snapshots(const std::vector<volume_id>& volumes, const volume_labels& labels)
-      : of_instances{read_snapshots(volumes, labels, false, unlabelled)}, of_volumes{read_snapshots(volumes, labels,
-                                                                                                    true, unlabelled)} {
-  }
 };
+
+pool_snapshots read_pool_snapshots(const std::vector<volume_id>& volumes, const volume_labels& labels) {
+  pool_snapshots out;
+  out.of_instances = read_snapshots(volumes, labels, false, out.unlabelled);
+  out.of_volumes = read_snapshots(volumes, labels, true, out.unlabelled);
+  return out;
+}
 
 outcome<lost_thing> read_thing(const std::string& pool, const volume_id& volume, const volume_labels& labels,
                                const pool_snapshots& snapshots) {
@@ -299,7 +301,7 @@ outcome<found_things> find_lost_things(const store& db, const std::string& pool,
   const auto labels = driver.labels();
   const auto records = db.read();
   const auto volumes = unrecorded_volumes(records, pool, driver, std::move(all));
-  const pool_snapshots snapshots{volumes, labels};
+  const auto snapshots = read_pool_snapshots(volumes, labels);
   found_things out;
   for (const auto& volume : volumes) {
     if (is_snapshot(volume)) continue;
@@ -324,11 +326,11 @@ outcome<found_things> find_lost_things(const store& db, const std::string& pool,
 outcome<std::vector<lost_thing>> read_all_things(const store& db, const std::string& pool, storage_driver& driver) {
   const auto volumes = TRY(driver.list());
   const auto labels = driver.labels();
-  const pool_snapshots snapshots{unrecorded_volumes(db.read(), pool, driver, volumes), labels};
+  const auto snapshots = read_pool_snapshots(unrecorded_volumes(db.read(), pool, driver, volumes), labels);
   std::vector<lost_thing> out;
   for (const auto& volume : volumes) {
     if (is_snapshot(volume) || volume.kind == "images") continue;
-    if (auto it = read_thing(pool, volume, labels, snapshots)) out.push_back(std::move(*it));
+    out.push_back(read_thing(pool, volume, labels, snapshots).value_or(thing_in(pool, volume)));
   }
   return out;
 }

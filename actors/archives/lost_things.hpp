@@ -43,8 +43,8 @@ std::string volume_words(const volume_id&);
 /// Blocks. The pool is up; it may have no record.
 outcome<found_things> find_lost_things(const store& db, const std::string& pool, storage_driver& driver);
 
-/// All instances and custom volumes of the pool, also those with a record, unless their labels are damaged. Each has
-/// only its snapshots that have no record. Blocks.
+/// All instances and custom volumes of the pool, also those with a record. Each has only its snapshots that have no
+/// record. One whose label is damaged has only its place and name. Blocks.
 outcome<std::vector<lost_thing>> read_all_things(const store& db, const std::string& pool, storage_driver& driver);
 
 /// What the pool's label says of the pool: description and config. Nothing: it has none.

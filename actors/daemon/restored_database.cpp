@@ -16,6 +16,7 @@
 #include <fcntl.h>
 #include <format>
 #include <sys/stat.h>
+#include <unistd.h>
 
 namespace troupe {
 namespace {
@@ -69,6 +70,29 @@ std::string pool_of_record(const snapshot& records, const record_key& of) {
   return {};
 }
 
+bool has_resources_on(const snapshot& records, const std::string& pool) {
+  return std::ranges::any_of(std::array{table::instances, table::custom_volumes}, [&](table where) {
+    const auto is_on_pool = [&](const std::string& key) { return pool_of_record(records, {where, key}) == pool; };
+    return std::ranges::any_of(keys_of(records, where), is_on_pool);
+  });
+}
+
+/// The administrator creates this file to start without that pool.
+std::string skip_file_of(const services& with, const std::string& pool) { return with.dir.database + "/skip-" + pool; }
+
+// If the pool opened later, the actors would overwrite its labels, and delete volumes by outdated records.
+outcome<void> check_pool_can_be_skipped(const services& with, const std::string& pool, const error& cause) {
+  const auto problem =
+      std::format("Cannot compare the restored database with the storage pool {}: {}", pool, cause.message);
+  const auto skip_file = skip_file_of(with, pool);
+  if (has_resources_on(with.db.read(), pool) && access(skip_file.c_str(), F_OK) != 0)
+    return fail(fault::unavailable,
+                std::format("{}. Make the pool available. If it was deleted or is lost for good, create the file {}",
+                            problem, skip_file));
+  log().warn("{}", problem);
+  return {};
+}
+
 /// The records whose name or ID is on another volume, and that no longer have their own.
 std::set<record_key> outdated_records(const snapshot& records, const std::vector<labelled_resource>& all,
                                       const std::set<std::string>& read_pools) {
@@ -79,7 +103,7 @@ std::set<record_key> outdated_records(const snapshot& records, const std::vector
     if (const auto with_its_id = record_with_id(records, found.label.resource_id)) out.insert(*with_its_id);
   }
   for (const auto& found : all) {
-    const bool lacks_label = found.label.resource_id.empty(); // the daemon has stopped before it wrote one
+    const bool lacks_label = found.label.resource_id.empty(); // not written yet, or damaged
     if (found.record && (lacks_label || confirms_its_record(records, found))) out.erase(*found.record);
   }
   std::erase_if(out, [&](const auto& key) { return !read_pools.contains(pool_of_record(records, key)); });
@@ -139,10 +163,9 @@ void keep_if_no_longer_ephemeral(batch& change, const snapshot& records, const l
 struct reconciliation {
   batch change;
   std::vector<std::string> removed;
-  bool has_read_all_pools = true;
 };
 
-reconciliation compare_with_pools(const services& with) {
+outcome<reconciliation> compare_with_pools(const services& with) {
   reconciliation out;
   std::vector<labelled_resource> all;
   std::set<std::string> read_pools;
@@ -151,8 +174,7 @@ reconciliation compare_with_pools(const services& with) {
     log().info("The database is a copy; comparing it with the storage pool {}", pool);
     const auto found = read_pool(with, pool);
     if (!found) {
-      log().warn("Cannot compare the database with the storage pool {}: {}", pool, found.error().message);
-      out.has_read_all_pools = false;
+      TRY(check_pool_can_be_skipped(with, pool, found.error()));
       continue;
     }
     all.append_range(*found);
@@ -172,6 +194,12 @@ reconciliation compare_with_pools(const services& with) {
   return out;
 }
 
+// Otherwise the next copy of the database would have them too.
+void remove_skip_files(const services& with) {
+  const auto pools = keys_of(with.db.read(), table::pools);
+  for (const auto& pool : pools) unlink(skip_file_of(with, pool).c_str());
+}
+
 } // namespace
 
 outcome<std::vector<std::string>> reconcile_restored_database(const services& with) {
@@ -179,13 +207,17 @@ outcome<std::vector<std::string>> reconcile_restored_database(const services& wi
   const std::string recorded{with.db.read().get(table::meta, file_identity_key).value_or("")};
   if (recorded == identity) return std::vector<std::string>{};
   const bool is_copy = !recorded.empty() && !is_clustered(with.db.read()) && has_ids(with.db.read());
-  auto result = is_copy ? compare_with_pools(with) : reconciliation{};
+  auto result = is_copy ? TRY(compare_with_pools(with)) : reconciliation{};
   const bool has_differences = !result.change.writes.empty();
-  if (result.has_read_all_pools) result.change.writes.push_back({table::meta, file_identity_key, identity});
+  result.change.writes.push_back({table::meta, file_identity_key, identity});
   keep_ids(with.db.read(), result.change);
-  const auto committed = with.db.commit({&result.change, 1});
-  // Without differences, a full disk must not keep the daemon from starting.
-  if (!committed.front() && has_differences) return tl::unexpected{committed.front().error()};
+  const auto committed = with.db.commit({&result.change, 1}).front();
+  if (committed)
+    remove_skip_files(with);
+  else if (has_differences)
+    return tl::unexpected{committed.error()};
+  else // a full disk must not keep the daemon from starting
+    log().warn("Cannot store the identity of the database's file: {}", committed.error().message);
   return result.removed;
 }
 

@@ -9,7 +9,8 @@ namespace troupe {
 
 /// If the database of a standalone server is a copy, compares it with the labels in the pools. It removes the records
 /// whose volumes have been renamed or replaced, so that a recovery finds those, and it records newer snapshots.
-/// Returns the titles of the removed records.
+/// Returns the titles of the removed records. Fails if a pool with instances or volumes cannot be read, unless the
+/// administrator has declared it lost.
 ///
 /// Blocks. It must run before the actors, which overwrite the labels and delete stopped ephemeral instances.
 outcome<std::vector<std::string>> reconcile_restored_database(const services& with);

@@ -175,6 +175,74 @@ class RestoredServer(Pair):
         self.near.troupe("recover", "--auto")
         self.assertEqual(self.read(name, daemon=self.near), "new")
 
+    def pool_in_directory(self, name):
+        source = self.folder / name
+        source.mkdir()
+        self.near.troupe("storage", "create", name, "dir", f"source={source}")
+        return source
+
+    def replace_database(self):
+        shutil.rmtree(self.near.dir / "database")
+        run("cp", "-a", self.saved, self.near.dir / "database")
+
+    def test_the_daemon_does_not_start_before_it_can_compare_each_pool(self):
+        source, name = self.pool_in_directory("late"), self.name("late")
+        self.addCleanup(self.near.troupe, "storage", "delete", "late")
+        self.addCleanup(self.near.troupe, "delete", name, "--force")
+        self.near.troupe("launch", "busybox", name, "--storage", "late", "--ephemeral")
+        run("cp", "-a", self.near.dir / "database", self.saved)
+        self.set_ephemeral(name, False)
+        self.near.troupe("stop", name, "--force")
+        self.write(name, "kept")
+        eventually(lambda: run("grep", "-rq", "ephemeral: false", source / ".labels", check=False).returncode == 0, "its label")
+        self.clear_host()
+        self.replace_database()
+        away = source.rename(self.folder / "unmounted")
+        with self.assertRaisesRegex(AssertionError, "storage pool late: .* Make the pool available"):
+            self.near.start()
+        away.rename(source)
+        self.near.start()
+        self.assertEqual(self.read(name, daemon=self.near), "kept")
+
+    def test_the_daemon_starts_without_a_pool_that_is_empty_or_declared_lost(self):
+        sources = [self.pool_in_directory(name) for name in ("empty", "lost")]
+        self.volume("create", "lost", "files")
+        self.save(self.near.dir / "database")
+        self.clear_host()
+        self.replace_database()
+        for source in sources:
+            source.rename(source.with_suffix(".away"))
+        skip_file = self.near.dir / "database/skip-lost"
+        with self.assertRaisesRegex(AssertionError, f"create the file {skip_file}"):
+            self.near.start()
+        skip_file.touch()
+        self.near.start()
+        self.assertFalse(skip_file.exists())
+        self.near.stop()
+        self.near.start()
+        self.assertEqual(self.near.get("/1.0/storage-pools/lost/volumes/custom/files")["name"], "files")
+        self.near.stop()
+        for source in sources:  # an unavailable pool cannot be deleted
+            source.with_suffix(".away").rename(source)
+        self.near.start()
+        self.volume("delete", "lost", "files")
+        for name in ("empty", "lost"):
+            self.near.troupe("storage", "delete", name)
+
+    def test_an_entry_with_a_damaged_label_stays_beside_a_stray_namesake(self):
+        source = self.pool_in_directory("stray")
+        self.addCleanup(self.near.troupe, "storage", "delete", "stray")
+        name = self.stopped("damaged", "kept")
+        self.await_label(name)
+        self.save(self.near.dir / "database")
+        self.clear_host()
+        self.replace_database()
+        (self.near.dir / "storage-pools/default/.labels/containers" / name).write_text("")
+        (source / "containers" / name).mkdir()
+        self.addCleanup((source / "containers" / name).rmdir)
+        self.near.start()
+        self.assertEqual(self.read(name, daemon=self.near), "kept")
+
     def test_newer_snapshots_are_listed(self):
         name = self.stopped("web", "old")
         self.volume("create", "default", "files")

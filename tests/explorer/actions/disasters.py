@@ -98,9 +98,14 @@ class RestoresDatabase(LosesDatabase):
 
 def copy_database(world, command):
     host = world.hosts[command["host"]]
+    (host.disk / "pools-of-copy").write_text("\n".join(pool_names(host)))
     host.end_daemon(signal.SIGKILL)
     shutil.copytree(host.state / "database", host.disk / "database-copy", dirs_exist_ok=True)
     start(world, [host])
+
+
+def pool_names(host):
+    return {pool["name"] for pool in host.api.get("/1.0/storage-pools?recursion=1")}
 
 
 def holder_urls(host):
@@ -108,16 +113,19 @@ def holder_urls(host):
 
 
 def restore_database(world, command):
-    """What was deleted after the copy is listed again, so the operator deletes it."""
+    """What was deleted after the copy is listed again, so the operator deletes it, and tells the daemon to skip such pools."""
     host = world.hosts[command["host"]]
     copy = host.disk / "database-copy"
     if not copy.exists():
         return "there is no copy"
     time.sleep(LABEL_SECONDS)
     present = holder_urls(host)
+    deleted_pools = set((host.disk / "pools-of-copy").read_text().splitlines()) - pool_names(host)
     host.end_daemon(signal.SIGKILL)
     shutil.rmtree(host.state / "database")
     shutil.copytree(copy, host.state / "database")
+    for pool in deleted_pools:
+        (host.state / f"database/skip-{pool}").touch()
     start(world, [host])
     for url in [url for resource_id, url in holder_urls(host).items() if resource_id not in present]:
         with contextlib.suppress(Unavailable):  # it may be protected
