@@ -39,7 +39,7 @@ suite(host_smoke extended FEATURE "the packages on an emulated host" SECONDS 620
 set(explorer actors/ backends/storage/ cli/ gateway/ tests/explorer/)
 suite(explorer basic CASES Scripts COVERS tests/explorer/)
 suite(explorer_seeds extended FEATURE "the explorer" SCRIPT explorer CASES Seeds.test_fixed_seeds SECONDS 300 LIMIT 1800 COVERS ${explorer})
-suite(explorer_checks extended SCRIPT explorer CASES Coverage Checks KnownFaults SECONDS 200 LIMIT 1800 COVERS tests/explorer/)
+suite(explorer_checks extended SCRIPT explorer CASES Coverage Checks KnownFaults SECONDS 600 LIMIT 1800 COVERS tests/explorer/)
 suite(explorer_new_seeds long SCRIPT explorer CASES Seeds.test_new_seeds COVERS ${explorer})
 suite(explorer_ceph long SCRIPT explorer CASES Seeds.test_on_ceph Seeds.test_a_failover_on_ceph BLOCKS_SYNC COVERS ${ceph} tests/explorer/)
 suite(explorer_vms long SCRIPT explorer CASES Seeds.test_with_vms COVERS ${vm} tests/explorer/)

@@ -266,6 +266,17 @@ class Checks(unittest.TestCase):
             "recover": '$real "$@"; $real config device unset $($real list trash- --format csv --columns n) extra readonly; exit'})
         self.assertIn(("lose-database a", 2, "effect-missing"), found)
 
+    def test_a_trash_entry_that_is_restored_into_a_replica(self):
+        found = self.findings_of("""setting one-server dir dir
+            troupe create guest web
+            troupe snapshot web monday
+            troupe restore web monday --trash
+            troupe profile create small
+            troupe trash restore web""", {
+            "profile create": "$real config set web user.troupe.replica.job=standby",
+            "trash restore web": "$real config unset web user.troupe.replica.job"})
+        self.assertIn(("trash restore web", 2, "effect-missing"), found)
+
     def test_a_stale_replica_and_a_move_that_hides_a_volume(self):
         found = self.findings_of("""setting two-servers dir dir
             troupe create guest web
