@@ -244,6 +244,17 @@ class Checks(unittest.TestCase):
             "recover": "$real recover --auto; $real config set web user.note=x; echo 'Error: Internal error' >&2; exit 1"})
         self.assertLessEqual({("backup-job prune nightly", 2, "backups-unlisted"), ("lose-database a", 2, "effect-missing")}, found)
 
+    def test_a_backup_that_is_called_ok_after_its_damage_was_reported(self):
+        script = """setting one-server dir dir
+            troupe create guest web
+            troupe backup-job create nightly repository=/mnt/backups/nightly password=secret reserve=0 projects=default
+            troupe backup-job run nightly
+            world damage-repository nightly one-pack
+            troupe backup-job prune nightly"""
+        for refusal, checks in (("The repository is damaged", {"restore-refused"}), ("Do this on the server that prunes the repository", set())):
+            found = self.findings_of(script, {"backup-job prune": f"echo 'Error: {refusal}' >&2; exit 1"})
+            self.assertEqual({check for _, promise, check in found if promise == 2}, checks)
+
     def test_an_old_database_that_loses_a_snapshot(self):
         found = self.findings_of("""setting one-server dir dir
             troupe create guest web

@@ -8,7 +8,7 @@ from model.state import HOLDERS
 from world.records import Log
 
 REFERRED_TYPES = ("profile", "network", "network_acl", "placement_group", "project", "storage_pool", "storage_volume")
-BLAMES_REPOSITORY = re.compile(r"repository(?! has no backup)", re.IGNORECASE)
+BLAMES_REPOSITORY = re.compile(r"repository (is damaged|does not exist)", re.IGNORECASE)
 CROWDED = 0.8  # the trash gives way at 90 %, as the file system counts them
 
 
