@@ -50,6 +50,7 @@ echo booted
 class Host:
     def __init__(self, world, name, number):
         self.world, self.name, self.address = world, name, f"10.77.0.{number}"
+        self.mac = f"02:77:00:00:01:{number:02x}"  # with another after a reboot, its neighbors would not reach it for a while
         self.disk = world.directory / name
         self.log = world.directory / f"{name}.log"
         self.state = self.disk / os.path.basename(STATE_DIRECTORY)
@@ -97,7 +98,7 @@ class Host:
             (leaf / "cgroup.procs").write_text(str(self.holder.pid))
 
     def _plug_in(self):
-        run("ip", "-batch", "-", stdin=f"link add port-{self.name} type veth peer name {UPLINK} netns {self.pid}\n"
+        run("ip", "-batch", "-", stdin=f"link add port-{self.name} type veth peer name {UPLINK} address {self.mac} netns {self.pid}\n"
                                        f"link set port-{self.name} master switch up\n")
         commands = ["link set lo up", f"address add {self.address}/24 dev {UPLINK}", f"link set {UPLINK} up",
                     f"route add default via {SWITCH_ADDRESS}", *SPARE_INTERFACES.values()]
