@@ -47,7 +47,8 @@ def volume_refresh(command):
 
 @action("volumes copies", "storage volume move {pool}/{volume} {target_pool}/{target:any_volume}", "--target-project {target_project}")
 def volume_move(command):
-    if command.program == "lxc" and command.has("--target-project"):  # it copies and deletes, so the volume gets a new ID
+    changes_place = command.has("--target-project") or command["pool"] != command["target_pool"]
+    if command.program == "lxc" and changes_place:  # it copies and deletes, so the volume gets a new ID
         return [Moves(command.target("volume"), command.ref("volume"), with_snapshots=True)]
     return [Renames(command.ref("volume"), command.target("volume"))]
 

@@ -9,6 +9,7 @@ from model.change import Finding, fields_of
 from world.settings import BYSTANDER
 
 UNKNOWN_TO_LXC = re.compile(r"unknown (flag|command|shorthand)|Invalid number of arguments|^Usage:", re.MULTILINE)
+NOTHING_TO_UNSET = re.compile(r" is not set in |KEY is empty")
 COMPARED_TYPES = re.compile(r"instance.*|storage_.*|profile|project|network.*|image_alias|server")
 OWN_VALUES = re.compile(r".*_at|source|target|core\.https_address|ipv[46]\.address|image\..*")  # each server chooses these itself
 
@@ -61,7 +62,7 @@ def after_step(change):
     if [execution.command.program for execution in change.executions] != ["lxc", "troupe"]:
         return
     lxc, troupe = (execution.outcome for execution in change.executions)
-    is_needless_unset = "unset" in change.executions[1].command.action.name and " is not set in " in troupe.errors  # a released difference
+    is_needless_unset = "unset" in change.executions[1].command.action.name and NOTHING_TO_UNSET.search(troupe.errors)  # a released difference
     if (lxc.status == 0) != (troupe.status == 0) and not is_needless_unset:
         said = (lxc if lxc.status else troupe).errors.strip()
         yield Finding(7, "exit-status", f"troupe ends with {troupe.status} and lxc with {lxc.status}: {said:.200}")
