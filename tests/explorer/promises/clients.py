@@ -43,6 +43,8 @@ def differs_by_state(command):
         return command.ref("alias") in resources
     if command.action.name == "volume_move":
         return is_attached(command.ref("volume"), command.view)
+    if command.words[0] == "move" and command.has("--target-project"):
+        return shares_mac_address(dataclasses.replace(command.ref("instance"), site="b"), command.view)
     if command.action.name != "refresh":
         return False
     source, target = resources.get(command.ref("instance")), resources.get(command.target("instance"))
@@ -52,6 +54,13 @@ def differs_by_state(command):
 def is_attached(volume, state):
     users = state.of_type("instance", "profile")
     return any(device.get("source") == volume.name for each in users for device in (each.body.get("devices") or {}).values())
+
+
+def shares_mac_address(ref, state):
+    """A refresh through lxc gives the copy its source's address, which two projects must not share."""
+    addresses = {each.ref: each.config.get("volatile.eth0.hwaddr") for each in state.of_type("instance")}
+    own = addresses.pop(ref, None)
+    return bool(own) and own in addresses.values()
 
 
 def own_fields(resource):
