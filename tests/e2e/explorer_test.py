@@ -303,6 +303,19 @@ class Checks(unittest.TestCase):
             "move db": '$real "$@" >/dev/null 2>&1; exit'})
         self.assertLessEqual({("replication-job run standby", 2, "effect-missing"), ("move db b:db", 2, "disk-omitted")}, found)
 
+    def test_a_run_that_lists_a_volume_without_replicating_it(self):
+        found = self.findings_of("""setting two-servers dir dir
+            troupe launch guest web
+            troupe storage volume create main data
+            troupe storage volume attach main data web extra /mnt/one
+            on b troupe replication-job create standby source.token=$TOKEN projects=default
+            on b troupe replication-job run standby
+            on b troupe replication-job set standby pool=spare
+            on b troupe replication-job run standby
+            on b troupe replication-job run standby --overwrite""", {
+            "replication-job run standby --overwrite": "echo 'Storage volume default/main/data: replicate'; exit"})
+        self.assertEqual({finding for finding in found if finding[1] == 2}, {("replication-job run standby --overwrite", 2, "effect-missing")})
+
     def test_a_scheduled_backup_belongs_to_the_step_in_which_it_comes_due(self):
         script = """setting one-server dir dir
             troupe launch guest web

@@ -29,7 +29,9 @@ class Replicates(Effect):
         return [Copies(each.ref, source, with_snapshots=True) for each in replicas if (source := source_of(each.ref)) in change.before.resources]
 
     def _is_listed(self, holder, change):
-        return holder.is_replica and any(each.mentions(holder.ref.name) for each in change.executions) and not self._is_skipped(holder, change)
+        """A volume's replica stays behind when the job gets another pool."""
+        title = holder.ref.name if holder.type == "instance" else f"{holder.pool}/{holder.ref.name}"
+        return holder.is_replica and any(each.mentions(title) for each in change.executions) and not self._is_skipped(holder, change)
 
     @staticmethod
     def _is_skipped(holder, change):

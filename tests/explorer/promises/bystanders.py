@@ -80,13 +80,23 @@ def check_service(ref, world, memory):
             yield Finding(5, "bystander-down", f"{ref} does not run")
 
 
-def at_the_end(session):
+def has_failed_over(ref, state):
+    """A replication job without `projects` selects the other tenant too."""
+    return ref in state.resources and state.resources[ref].config.get("security.protection.start") == "true"
+
+
+def check_start(session):
     world = session.world
     outcome = world.client("a", ["troupe", "start", STOPPED.name, "--project", BYSTANDER])
     if outcome.status != 0 and not guest_of(STOPPED, world) and not lacks_space(outcome.errors, session.memory):
         yield Finding(5, "bystander-down", f"{STOPPED} does not start: {outcome.errors.strip():.200}")
     else:
         yield from check_service(STOPPED, world, session.memory)
+
+
+def at_the_end(session):
+    if not has_failed_over(STOPPED, session.state):
+        yield from check_start(session)
     for url in TENANT_READS:
         for scope in ("project=acme", "all-projects=true"):
             yield from check_tenants_read(f"{url}{'&' if '?' in url else '?'}{scope}", session)
