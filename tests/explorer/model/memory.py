@@ -56,6 +56,7 @@ class Memory:
         self.is_boot_delayed = False  # a delay that has begun goes on without its key or its instance
         self.awaits_start = set()  # the keys of the instances that ran when their host went down, and have not run since
         self.history = []  # the commands of each step, and the last record of each segment after it
+        self.trashed_ids = set()  # of the instances and volumes that have been in the trash
         self.damaged_jobs = {}  # jobs whose repository the world has damaged, and whether a command has failed on it since
 
     def instant_of(self, resource, change):
@@ -92,6 +93,7 @@ class Memory:
         self.awaits_start = self.awaits_start | running if change.is_interrupted else self.awaits_start - running
         self.has_filled |= any(has_size_limit(holder) for holder in change.after.of_type("instance", "storage_volume"))
         self.names |= {resource.ref.name for resource in change.after.of_type(*REFERRED_TYPES)}
+        self.trashed_ids |= {entry.body["resource_id"] for entry in change.after.of_type("trash_entry") if entry.body["reason"] != "overwritten"}
         self.new_pools |= {(pool.ref.site, pool.ref.name) for pool in change.resources_that_are("created", "storage_pool")}
         for execution in change.executions:
             job = Ref(execution.command.site, f"backup-jobs/{execution.command.fields.get('job')}")

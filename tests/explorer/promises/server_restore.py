@@ -55,9 +55,11 @@ def recover(host, job, former_host, session):
 
 
 def is_excused(backup, outcome, session):
-    """The command must fail, and give a cause that the explorer can confirm."""
+    """The command must give a cause that the explorer can confirm."""
     if NO_CONFIGURATION in outcome.errors:
         return any("configuration=false" in line.words for step in session.script.steps for line in step)
+    if backup.body["resource_id"] in session.memory.trashed_ids and f"/{backup.body['name']}: it was deleted" in outcome.output:
+        return True  # the last run has not seen it
     refusal = re.search(rf"Cannot restore the [^:]*/{re.escape(backup.body['name'])}: ([^;]*)", outcome.errors)
     source = session.memory.instants[backup.key].source
     return bool(refusal) and excuses_restore(refusal[1], backup, source, (backup.ref.site, source.ref.project), session)
