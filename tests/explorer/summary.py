@@ -40,7 +40,8 @@ class Summary:
         return {pair for names in self.actions_by_type.values() for pair in itertools.combinations(sorted(names), 2)}
 
     def never_succeeded(self):
-        return sorted(ACTIONS.keys() - self.succeeded.keys()) if self.runs >= LONG_RUN_SEEDS else []
+        supported = {name for name, each in ACTIONS.items() if not each.is_unsupported}
+        return sorted(supported - self.succeeded.keys()) if self.runs >= LONG_RUN_SEEDS else []
 
     def lines(self, elapsed_seconds):
         possible = self.possible_pairs()

@@ -59,4 +59,7 @@ def expanded(line, session):
             return str(VARIABLES[match[1]](session, session.setting.site_of(line.user)))
         return ""
 
-    return dataclasses.replace(line, words=tuple(re.sub(rf"\$({'|'.join(VARIABLES)})\b", value, word) for word in line.words))
+    def expand(text):
+        return re.sub(rf"\$({'|'.join(VARIABLES)})\b", value, text)
+
+    return dataclasses.replace(line, words=tuple(map(expand, line.words)), stdin=expand(line.stdin))

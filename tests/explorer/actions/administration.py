@@ -1,6 +1,6 @@
 """Identities, sinks, warnings and operations."""
 
-from actions.standard import changing_actions, standard_actions
+from actions.standard import changing_actions, standard_actions, undoing_action
 from generation.choosers import values
 from model.command import action
 from model.effects import Changes, Creates, Deletes, Has, Touches
@@ -9,12 +9,11 @@ standard_actions("access", "group", "auth group {verb}", "create rename")
 standard_actions("access", "provider_group", "auth identity-provider-group {verb}", "create delete")
 standard_actions("access", "sink", "sink {verb}", "delete")
 
-changing_actions("access", "group",
-                 permission_add="auth group permission add {group} project /1.0/projects/{project} operator",
-                 permission_remove="auth group permission remove {group} project /1.0/projects/{project} operator")
-changing_actions("access", "provider_group",
-                 provider_group_add="auth identity-provider-group group add {provider_group} {group}",
-                 provider_group_remove="auth identity-provider-group group remove {provider_group} {group}")
+changing_actions("access", "group", permission_add="auth group permission add {group} project /1.0/projects/{project} operator")
+undoing_action("access", "group", "permission_remove", "auth group permission remove {group} project /1.0/projects/{project} operator", "permission_add")
+changing_actions("access", "provider_group", provider_group_add="auth identity-provider-group group add {provider_group} {group}")
+undoing_action("access", "provider_group", "provider_group_remove", "auth identity-provider-group group remove {provider_group} {group}",
+               "provider_group_add")
 changing_actions("access", "identity",
                  identity_group_add="auth identity group add bearer/{identity} {group}",
                  identity_group_remove="auth identity group remove bearer/{identity} {group}",

@@ -12,7 +12,12 @@ from model.effects import Changes, Creates, Effect, MayDelete, Touches
 from world.settings import FIRST_PASSWORD
 from world.world import BACKUP_DIRECTORY
 
-standard_actions("backups", "job", "backup-job {verb}", "edit set unset delete")
+
+def job_fields(draft):
+    return {"config": {"repository": f"{BACKUP_DIRECTORY}/{draft['job']}", "password": FIRST_PASSWORD, "reserve": "0", "projects": draft.project}}
+
+
+standard_actions("backups", "job", "backup-job {verb}", "edit set unset delete", extra_fields=job_fields)
 setting_actions("backups", "job", "backup-job set {job}", "keep.last=1", "keep.last=30", "verify.data=100")
 setting_actions("time", "job", "backup-job set {job}", "schedule=@daily")
 

@@ -1,15 +1,17 @@
 """Members of a cluster. The member a stays, because the explorer looks at the cluster through it."""
 
-from actions.standard import changing_actions, standard_actions
+from actions.standard import changing_actions, standard_actions, undoing_action
 from generation.choosers import values
 from model.command import action
 from model.effects import Changes, Deletes, Effect, Has, Manages, Sets, Touches
 from model.refs import Ref
 
 standard_actions("cluster", "cluster_group", "cluster group {verb}", "create edit set unset rename delete")
-standard_actions("cluster", "placement_group", "placement-group {verb}", "create edit set unset rename delete", after_name="policy=spread rigor=permissive")
+standard_actions("cluster", "placement_group", "placement-group {verb}", "create edit set unset rename delete", after_name="policy=spread rigor=permissive",
+                 extra_fields=lambda draft: {"config": {"policy": "compact", "rigor": "permissive"}})
 standard_actions("cluster", "member", "cluster {verb}", "edit set unset")
-changing_actions("cluster", "member", role_add="cluster role add {member} event-hub", role_remove="cluster role remove {member} event-hub")
+changing_actions("cluster", "member", role_add="cluster role add {member} ovn-chassis")
+undoing_action("cluster", "member", "role_remove", "cluster role remove {member} ovn-chassis", "role_add")
 
 
 def everything(command):

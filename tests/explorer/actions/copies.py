@@ -26,7 +26,7 @@ def copy_snapshot(command):
     return [Copies(command.target("instance"), command.ref("snapshot"))]
 
 
-@action("remote", "copy {instance} {remote}:{target:any_instance} --refresh", "--instance-only", name="refresh_remote", weight=2)
+@action("remote", "copy {instance} {remote}:{target:any_instance} --refresh", "--instance-only", name="refresh_remote", is_unsupported=True)
 @action("copies", "copy {instance} {target:stopped} --refresh", "--instance-only", weight=2)
 def refresh(command):
     return [Overwrites(command.target("instance"), command.ref("instance"), has_snapshots(command))]

@@ -29,7 +29,7 @@ def device_actions(owner, words):
     def set_option(command):
         return of_device(command, options_in(command["setting"]))
 
-    @action(features, f"{words} unset {device} {{key:device_option}}", name=f"{owner}_device_unset", weight=0.5)
+    @action(features, f"{words} unset {device} {{key:device_option}}", name=f"{owner}_device_unset", weight=0.5, undoes=f"{owner}_device_set")
     def unset_option(command):
         return of_device(command, {command["key"]: None})
 
@@ -59,6 +59,12 @@ def set_mac_address(command):
     return [Changes(command.ref("instance"))]
 
 
-values(device_option=["readonly", "path", "shift", "limits.max"], nic_type=["physical", "physical", "macvlan", "routed"], parent=["eth0", "vx0", "tap0"],
+@chooser
+def device_option(draft):
+    """The key of the command that is undone, if there is one."""
+    return draft.fields.get("setting", "").partition("=")[0] or draft.random.choice(["readonly", "path", "shift", "limits.max"])
+
+
+values(nic_type=["physical", "physical", "macvlan", "routed"], parent=["eth0", "vx0", "tap0"],
        protocol=["tcp", "udp"], listen_address=["0.0.0.0", "127.0.0.1", "10.77.0.1"], port=["7", "53", "8443"],
        instance_address=["10.88.0.200", "10.88.0.201", "$BYSTANDER_ADDRESS"], mac_address=["02:00:00:00:00:01", "$BYSTANDER_MAC"])

@@ -1,6 +1,6 @@
 """Networks and what belongs to them. The network of the other tenant is not among their names."""
 
-from actions.standard import changing_actions, standard_actions
+from actions.standard import changing_actions, standard_actions, undoing_action
 from generation.choosers import values
 from model.command import action
 from model.effects import Sets
@@ -17,9 +17,8 @@ standard_actions("firewalls", "address_set", "network address-set {verb}", extra
 standard_actions("firewalls", "zone", "network zone {verb}", "create create_from_file edit set unset delete")
 standard_actions("firewalls", "record", "network zone record {verb} {zone}", "create create_from_file edit set unset delete")
 
-changing_actions("networks", "forward",
-                 forward_port_add="network forward port add {network} {forward} tcp {port} {instance}",
-                 forward_port_remove="network forward port remove {network} {forward} --force")
+changing_actions("networks", "forward", forward_port_add="network forward port add {network} {forward} tcp {port} {instance}")
+undoing_action("networks", "forward", "forward_port_remove", "network forward port remove {network} {forward} --force", "forward_port_add")
 changing_actions("firewalls", "acl",
                  rule_add="network acl rule add {acl} {direction} action=reject protocol=tcp destination_port={port}",
                  rule_remove="network acl rule remove {acl} {direction} --force")
@@ -30,7 +29,7 @@ changing_actions("firewalls", "record",
                  entry_add="network zone record entry add {zone} {record} A 192.0.2.10",
                  entry_remove="network zone record entry remove {zone} {record} A 192.0.2.10")
 changing_actions("networks", "instance", network_detach="network detach {network} {instance}")
-changing_actions("networks", "profile", network_detach_profile="network detach-profile {network} {profile}")
+undoing_action("networks", "profile", "network_detach_profile", "network detach-profile {network} {profile}", "network_attach_profile")
 
 
 @action("networks", "network attach-profile {network} {profile} {device:any_device}", name="network_attach_profile")

@@ -10,7 +10,8 @@ from model.effects import Creates, Effect, Manages
 from model.refs import Ref
 from model.state import HOLDERS
 
-standard_actions("replication", "replication", "replication-job {verb}", "edit set unset delete")
+standard_actions("replication", "replication", "replication-job {verb}", "edit set unset delete",
+                 extra_fields=lambda draft: {"config": {"source.token": "$TOKEN", "projects": draft.project}})
 setting_actions("replication", "replication", "replication-job set {replication}", "schedule=@hourly", "pool=spare")
 
 

@@ -9,10 +9,15 @@ from model.effects import Changes, Creates, Deletes, Has, Renames, Sets
 from model.kinds import KINDS
 
 VERBS = "create create_from_file edit set unset rename delete"
+SECRET_KEYS = ("password", "source.token")
 
 
 def definition_in(command):
-    return json.loads(command.stdin or "{}")
+    """Without the keys whose values the server does not show."""
+    fields = json.loads(command.stdin or "{}")
+    for key in SECRET_KEYS:
+        fields.get("config", {}).pop(key, None)
+    return fields
 
 
 def sets(ref, setting):
@@ -23,7 +28,8 @@ def sets(ref, setting):
 def definition(kind_name, extra_fields, draft):
     """A file that an operator has written. Sometimes the name of a field is misspelt, at any depth."""
     key, values = draft.random.choice(list(keys_of(kind_name).items()))
-    fields = {"description": draft["text"], "config": {"user.from-file": draft["text"]}, **extra_fields(draft)}
+    fields = {"description": draft["text"], "config": {}, **extra_fields(draft)}
+    fields["config"]["user.from-file"] = draft["text"]
     if draft.random.random() < 0.3 and "$" not in (value := draft.random.choice(values)):
         fields["config"][key] = value
     if draft.random.random() < 0.2 and draft.setting.name != "two-clients":  # lxc ignores such a field, and troupe refuses it
@@ -65,6 +71,11 @@ def setting_actions(features, kind_name, words, *settings):
 
     for setting in settings:
         declare(setting)
+
+
+def undoing_action(features, kind_name, name, template, undoes):
+    """As in `changing_actions`, for one that needs an earlier command of another."""
+    action(features, template, name=name, undoes=undoes)(lambda command: [Changes(command.ref(kind_name))])
 
 
 def changing_actions(features, kind_name, **templates):

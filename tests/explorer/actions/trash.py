@@ -1,9 +1,10 @@
 """The trash, and the history's undo."""
 
 import dataclasses
+import re
 
 from actions.standard import setting_actions
-from generation.choosers import values
+from generation.choosers import Missing, chooser, values
 from model.command import action
 from model.data_effects import KeepsInTrash, Restores
 from model.effects import Deletes, Effect, MayDelete
@@ -68,7 +69,15 @@ def revert(command):
     return [Reverts(command.at("*"))]
 
 
-@action("history", "erase-history", stdin="text")
+@chooser
+def earlier_text(draft):
+    texts = [text for step in draft.steps for line in step for text in re.findall(r"text-\d+", str(line))]
+    if not texts:
+        raise Missing("profile_edit")
+    return draft.random.choice(texts)
+
+
+@action("history", "erase-history", stdin="earlier_text")
 def erase_history(command):
     return []
 

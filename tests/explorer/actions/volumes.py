@@ -85,7 +85,7 @@ def volume_attach_profile(command):
     return adds_disk(command, command.ref("profile"), pool=command["pool"], source=command["volume"])
 
 
-@action("volumes", "storage volume detach {pool} {volume} {instance}")
+@action("volumes", "storage volume detach {pool} {volume} {instance}", undoes="volume_attach")
 def volume_detach(command):
     return [Changes(command.ref("instance"))]
 

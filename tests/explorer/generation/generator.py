@@ -5,7 +5,7 @@ import itertools
 import random
 import shlex
 
-from generation.choosers import CHOOSERS, Missing
+from generation.choosers import CHOOSERS, COLLISIONS, Missing
 from generation.sketch import Sketch
 from model.command import ACTIONS, FIELD, Command
 from model.script import Line, Script
@@ -94,6 +94,7 @@ class Generator:
         self.sketch = Sketch(self.setting)
         self.weights = self._choose_actions()
         self.steps, self.recent = [], []
+        self.commands = []  # of the steps, unless a later one has undone them
         self.has_ended = False
 
     @property
@@ -140,6 +141,7 @@ class Generator:
     def _append(self, lines):
         for line in lines:
             command = Command.read(line, self.setting.site_of(line.user), self.sketch)
+            self.commands.append(command)
             self.has_ended |= command.action.ends_run
             effects = command.effects()
             for effect in effects if all(effect.is_likely(self.sketch) for effect in effects) else ():
@@ -189,6 +191,8 @@ class Generator:
         template = " ".join([head, *options]) + separator + tail
         found = FIELD.findall(template)
         draft = Draft(self, user, project, {field: f"new_{field}" if name == "new" else name for field, name in found if name})
+        if action.undoes and self.random.random() >= COLLISIONS:
+            draft.fields |= self._take_earlier_fields(action.undoes, draft)
         for field, _ in reversed(found):
             draft[field]
         stdin = CHOOSERS[action.stdin](draft) if action.stdin else ""
@@ -199,6 +203,15 @@ class Generator:
             at = words.index("--") if "--" in words else len(words)
             words[at:at] = ["--project", project]
         return Line(user, action.program, tuple(words), stdin)
+
+    def _take_earlier_fields(self, action_name, draft):
+        """Those of the latest such command on the same server and in the same project."""
+        for index, command in reversed(list(enumerate(self.commands))):
+            is_in_project = command.action.template.startswith(SERVER_COMMANDS) or command.fields.get("scope", "default") == draft.project
+            if command.action.name == action_name and command.site == draft.site and is_in_project:
+                del self.commands[index]
+                return {field: value for field, value in command.fields.items() if field != "scope"}
+        raise Missing(action_name)
 
     def _is_usable(self, option):
         return self.setting.is_cluster or not any(field in option for field in ("{member", "{host"))

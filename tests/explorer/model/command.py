@@ -27,6 +27,8 @@ class Action:
     stdin: str = ""  # the chooser of its standard input
     program: str = "troupe"  # or "world"
     weight: float = 1
+    undoes: str = ""  # the name of an action; this one mostly gets the fields of an earlier command of that
+    is_unsupported: bool = False  # the product always refuses it, which must leave everything as it is
     has_plan: bool = False  # it takes --dry-run
     runs_alone: bool = False  # no other command runs at the same time
     ends_run: bool = False  # nothing can be checked after its step
