@@ -16,6 +16,8 @@ def excuses_restore(refusal, copy, source, place, session):
     """`source` is the holder as it was when it was copied. `place` is the site and the project of the restore."""
     if lacks_space(refusal, session.memory) or is_on_lost_member(copy, session.state):
         return True
+    if "is not in the trash" in refusal:  # it can give way to a full pool after the last command
+        return any(pool == copy.pool for _, pool in session.memory.crowded_pools)
     if IS_EVACUATED.search(refusal):
         return names_evacuated_member(refusal, session.state)
     if IS_MISSING.search(refusal):
