@@ -9,6 +9,24 @@
 
 namespace troupe {
 
+/// Reads the fields of a message as those of a struct: `record.view()->getName()`. It keeps the message alive. Readers
+/// of nested structs and lists are valid only as long as the view.
+template <class Schema>
+class message_view {
+public:
+  explicit message_view(std::shared_ptr<const kj::Array<capnp::word>> words)
+      : words_{std::move(words)}, reader_{*words_, {.traversalLimitInWords = 64 << 20}},
+        root_{reader_.getRoot<Schema>()} {}
+
+  const typename Schema::Reader* operator->() const { return &root_; }
+  typename Schema::Reader operator*() const { return root_; }
+
+private:
+  std::shared_ptr<const kj::Array<capnp::word>> words_;
+  capnp::FlatArrayMessageReader reader_;
+  typename Schema::Reader root_;
+};
+
 /// One immutable Cap'n Proto message: a shared flat word array, typed by its root struct. Copies share the
 /// words; the same bytes lie in a mailbox, in LMDB and on a wire. Thread-safe as any immutable value.
 template <class Schema>
@@ -48,6 +66,8 @@ public:
     capnp::FlatArrayMessageReader reader{*words_, options};
     return use(reader.getRoot<Schema>());
   }
+
+  message_view<Schema> view() const { return message_view<Schema>{words_}; }
 
   std::string_view bytes() const {
     auto chars = words_->asChars();
