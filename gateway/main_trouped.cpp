@@ -177,7 +177,8 @@ outcome<void> run(const daemon_config& config, const sigset_t& signals) {
   host_watch kernel{io, blocking};
 
   caf::actor_system_config actor_config;
-  actor_config.set("scheduler.max-threads", scheduler_threads());
+  // A fiber must stay on its thread, because compilers keep the addresses of thread-local variables across calls.
+  actor_config.set("scheduler.max-threads", size_t{1});
   actor_config.set("scheduler.policy", caf::atom("sharing")); // the default, work stealing, polls when idle
   caf::actor_system system{actor_config};
   services with{system,    io,          blocking,        **db,        *containers,

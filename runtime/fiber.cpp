@@ -2,7 +2,10 @@
 
 #include <boost/context/fiber.hpp>
 #include <boost/context/protected_fixedsize_stack.hpp>
+#include <exception>
+#include <mutex>
 #include <utility>
+#include <vector>
 
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/asan_interface.h>
@@ -45,6 +48,36 @@ void after_switch([[maybe_unused]] stack_side& from, [[maybe_unused]] const stac
 #endif
 }
 
+/// Keeps a few stacks for the next fibers, because mapping one costs more than most fibers' work. Thread-safe.
+class stack_cache {
+public:
+  boost::context::stack_context take() {
+    std::unique_lock held{lock_};
+    if (unused_.empty()) return allocator_.allocate();
+    auto stack = unused_.back();
+    unused_.pop_back();
+    return stack;
+  }
+
+  void give_back(boost::context::stack_context stack) {
+    std::unique_lock held{lock_};
+    unused_.size() < unused_max ? unused_.push_back(stack) : allocator_.deallocate(stack);
+  }
+
+private:
+  static constexpr size_t unused_max = 16;
+
+  std::mutex lock_;
+  boost::context::protected_fixedsize_stack allocator_{fiber_stack_bytes};
+  std::vector<boost::context::stack_context> unused_;
+};
+
+// It is never destroyed, because a thread may release a fiber while the process exits.
+stack_cache& stacks() {
+  static auto* const cache = new stack_cache;
+  return *cache;
+}
+
 /// The fiber frees its stack itself, when it has left it.
 struct lent_stack {
   boost::context::stack_context stack;
@@ -57,18 +90,20 @@ struct lent_stack {
 struct fiber::data {
   executor on;
   std::function<void()> body;
-  boost::context::protected_fixedsize_stack allocator{fiber_stack_bytes};
-  boost::context::stack_context stack = allocator.allocate();
+  boost::context::stack_context stack = stacks().take();
   boost::context::fiber inside = {}, outside = {}; // the side that runs is empty
   stack_side own{static_cast<char*>(stack.sp) - stack.size, stack.size}, caller = {};
-  bool is_abandoned = false;
+  bool is_abandoned = false, is_unwound = false;
+  std::exception_ptr failure = {}; // of the body
 
   boost::context::fiber run(boost::context::fiber&& from) {
     after_switch(caller, own);
     outside = std::move(from);
     try {
-      if (!is_abandoned) std::exchange(body, nullptr)();
+      if (!is_unwound) std::exchange(body, nullptr)();
     } catch (const fiber_abandoned&) {
+    } catch (...) {
+      failure = std::current_exception();
     }
     before_switch(nullptr, caller);
     return std::move(outside);
@@ -83,19 +118,23 @@ fiber::fiber(executor on, std::function<void()> body) : data_{new data{std::move
 }
 
 fiber::~fiber() {
-  data_->is_abandoned = true;
-  resume();
+  data_->is_unwound = true;
+  switch_to();
 #ifdef __SANITIZE_ADDRESS__
   __asan_unpoison_memory_region(data_->own.bottom, data_->own.size);
 #endif
 #ifdef __SANITIZE_THREAD__
   __tsan_destroy_fiber(data_->own.state);
 #endif
-  data_->allocator.deallocate(data_->stack);
+  stacks().give_back(data_->stack);
+}
+
+std::shared_ptr<fiber> fiber::create(executor on, std::function<void()> body) {
+  return std::shared_ptr<fiber>{new fiber{std::move(on), std::move(body)}};
 }
 
 std::shared_ptr<fiber> fiber::start(executor on, std::function<void()> body) {
-  std::shared_ptr<fiber> made{new fiber{std::move(on), std::move(body)}};
+  auto made = create(std::move(on), std::move(body));
   made->waker()();
   return made;
 }
@@ -103,6 +142,15 @@ std::shared_ptr<fiber> fiber::start(executor on, std::function<void()> body) {
 fiber* fiber::current() { return running_fiber; }
 
 void fiber::resume() {
+  if (data_->is_abandoned) return;
+  switch_to();
+  if (auto failure = std::exchange(data_->failure, nullptr)) std::rethrow_exception(failure);
+}
+
+void fiber::abandon() { data_->is_abandoned = true; }
+bool fiber::is_abandoned() const { return data_->is_abandoned; }
+
+void fiber::switch_to() {
   if (!data_->inside) return;
   auto* outer = std::exchange(running_fiber, this);
 #ifdef __SANITIZE_THREAD__
@@ -123,7 +171,7 @@ void fiber::wait_until(const std::function<bool()>& is_ready) {
     before_switch(&data_->own, data_->caller);
     data_->outside = std::move(data_->outside).resume();
     after_switch(data_->caller, data_->own);
-    if (data_->is_abandoned) throw fiber_abandoned{};
+    if (data_->is_unwound) throw fiber_abandoned{};
   }
 }
 
@@ -132,6 +180,12 @@ std::function<void()> fiber::waker() {
     on({}, [weak] {
       if (auto alive = weak.lock()) alive->resume();
     });
+  };
+}
+
+std::function<void()> fiber::owning_waker() {
+  return [on = data_->on, owned = std::make_shared<std::shared_ptr<fiber>>(shared_from_this())] {
+    on({}, [alive = std::move(*owned)] { alive->resume(); });
   };
 }
 

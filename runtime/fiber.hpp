@@ -13,7 +13,9 @@ public:
   /// Runs `work` after `delay`, always on the same thread. Any thread calls it with a delay of zero.
   using executor = std::function<void(std::chrono::nanoseconds delay, std::function<void()> work)>;
 
-  /// Schedules the body, which must not throw.
+  /// The body begins at the first `resume`. If it throws, the exception leaves the call that has resumed the fiber.
+  static std::shared_ptr<fiber> create(executor on, std::function<void()> body);
+  /// The same, and schedules the body.
   static std::shared_ptr<fiber> start(executor on, std::function<void()> body);
   /// If the body is waiting, its stack is unwound: destructors run, and nothing else.
   ~fiber();
@@ -24,12 +26,20 @@ public:
   void wait_until(const std::function<bool()>& is_ready);
   /// A function that wakes the fiber. Any thread may call it, also after the fiber has ended.
   std::function<void()> waker();
+  /// The same for a single call. The function and its copies keep the stack alive until that call.
+  std::function<void()> owning_waker();
   /// Sets the returned flag after that time, and wakes the fiber.
   std::shared_ptr<const bool> alarm(std::chrono::nanoseconds delay);
 
+  /// In the executor: runs the fiber now, until its next wait.
+  void resume();
+  /// In the executor: the fiber is never resumed again. Its stack is unwound when its last owner releases it.
+  void abandon();
+  bool is_abandoned() const;
+
 private:
   fiber(executor on, std::function<void()> body);
-  void resume();
+  void switch_to();
 
   struct data;
   std::unique_ptr<data> data_;

@@ -2,17 +2,26 @@
 
 #include "runtime/log.hpp"
 
-#include <cstdlib>
+#include <atomic>
+#include <filesystem>
 
 namespace troupe {
+namespace {
 
-void check_invariant(bool holds, std::string_view statement) {
+std::atomic<size_t> violations;
+
+} // namespace
+
+void check_invariant(bool holds, std::string_view statement, std::source_location where) {
   if (holds) return;
-  log().error("Internal error: an invariant is violated: {}", statement);
-#ifndef __OPTIMIZE__
+  ++violations;
+  auto file = std::filesystem::path{where.file_name()}.filename().string();
+  auto text = std::string{statement} + " (" + file + ':' + std::to_string(where.line()) + ')';
+  log().error("{}: {}", invariant_log_prefix, text);
   log().flush();
-  std::abort();
-#endif
+  throw invariant_violation{text};
 }
+
+size_t violated_invariants() { return violations; }
 
 } // namespace troupe

@@ -1,9 +1,7 @@
 #include "runtime/limits.hpp"
 
-#include <algorithm>
 #include <cerrno>
 #include <sys/resource.h>
-#include <thread>
 
 namespace troupe {
 
@@ -14,7 +12,5 @@ outcome<uint64_t> raise_open_files() {
   if (::setrlimit(RLIMIT_NOFILE, &limit) != 0) return fail_errno(errno, "Cannot raise the limit of open files");
   return limit.rlim_cur;
 }
-
-size_t scheduler_threads() { return std::clamp<size_t>(std::thread::hardware_concurrency() / 4, 1, 4); }
 
 } // namespace troupe

@@ -1,7 +1,7 @@
 #include "gateway/apply/second_writers.hpp"
 
 #include "actors/config/application.hpp"
-#include "actors/operations/actor_fibers.hpp"
+#include "actors/messaging/actor_fibers.hpp"
 #include "actors/records/members.hpp"
 #include "actors/storage/writable_disks.hpp"
 #include "messages/config_key.hpp"

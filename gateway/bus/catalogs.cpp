@@ -1,5 +1,5 @@
 #include "actors/cluster/moves.hpp"
-#include "actors/operations/actor_fibers.hpp"
+#include "actors/messaging/actor_fibers.hpp"
 #include "actors/records/image_records.hpp"
 #include "gateway/apply/local_api.hpp"
 #include "gateway/bus/ask.hpp"

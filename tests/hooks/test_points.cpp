@@ -1,5 +1,7 @@
 #include "runtime/test_points.hpp"
 
+#include "runtime/log.hpp"
+
 #include "messages/config_key.hpp"
 #include "runtime/base/text.hpp"
 #include "tests/hooks/armed_points.hpp"
@@ -66,7 +68,11 @@ bool fails_at_point(const std::string& point) {
 }
 
 void jitter(unsigned one_in, std::chrono::microseconds longest) {
-  static const bool is_on = std::getenv("TROUPE_JITTER") != nullptr;
+  static const bool is_on = [] {
+    const bool is_asked = std::getenv("TROUPE_JITTER") != nullptr;
+    if (is_asked) log().warn("Random delays are on");
+    return is_asked;
+  }();
   if (!is_on) return;
   thread_local std::minstd_rand random{std::random_device{}()};
   if (random() % one_in == 0) std::this_thread::sleep_for(longest * std::uniform_real_distribution{}(random));

@@ -52,7 +52,7 @@ private:
 };
 
 inline caf::actor_system_config& threads(caf::actor_system_config& config) {
-  config.set("scheduler.max-threads", size_t{2});
+  config.set("scheduler.max-threads", size_t{1});
   config.set("scheduler.policy", caf::atom("sharing"));
   return config;
 }
