@@ -2,7 +2,7 @@
 
 #include "actors/cloud/member_share.hpp"
 #include "actors/devices/hardware.hpp"
-#include "actors/instances/instance_fence.hpp"
+#include "actors/instances/host/instance_fence.hpp"
 #include "actors/networks/host_services.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/records/member_parts.hpp"

@@ -1,6 +1,6 @@
 #include "actors/archives/archives.hpp"
 #include "actors/archives/unpacked_size.hpp"
-#include "actors/instances/instance_import.hpp"
+#include "actors/instances/plans/instance_import.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/storage/backup_files.hpp"
 #include "actors/storage/backup_volumes.hpp"

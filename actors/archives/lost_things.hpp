@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance_import.hpp"
+#include "actors/instances/plans/instance_import.hpp"
 #include "actors/storage/backup_index.hpp"
 #include "backends/storage/volume_labels.hpp"
 

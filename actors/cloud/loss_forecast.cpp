@@ -5,7 +5,7 @@
 #include "actors/cluster/move_plans.hpp"
 #include "actors/cluster/placement.hpp"
 #include "actors/config/server_keys.hpp"
-#include "actors/instances/instance_relocation.hpp"
+#include "actors/instances/plans/instance_relocation.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"

@@ -1,8 +1,8 @@
 #include "actors/cluster/departure.hpp"
 
 #include "actors/cluster/volume_journey.hpp"
-#include "actors/instances/instance_relocation.hpp"
-#include "actors/instances/migrating_disks.hpp"
+#include "actors/instances/plans/instance_relocation.hpp"
+#include "actors/instances/plans/migrating_disks.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"

@@ -5,7 +5,7 @@
 namespace troupe {
 
 // The step "instance.depart", which sends an instance or a custom volume to another member
-// (actors/instances/instance_relocation.hpp). Both functions run in the MOVES actor.
+// (actors/instances/plans/instance_relocation.hpp). Both functions run in the MOVES actor.
 
 /// A cancellation of the job that the departure belongs to ends its transfer.
 void perform_departure(caf::event_based_actor* self, services& with, const step_act& act, job_set& jobs,

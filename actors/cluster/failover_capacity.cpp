@@ -1,7 +1,7 @@
 #include "actors/cluster/failover_capacity.hpp"
 
 #include "actors/cluster/placement_records.hpp"
-#include "actors/instances/instance_relocation.hpp"
+#include "actors/instances/plans/instance_relocation.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
 

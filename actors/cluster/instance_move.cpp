@@ -1,7 +1,7 @@
 #include "actors/cluster/instance_move.hpp"
 
 #include "actors/instances/host_power.hpp"
-#include "actors/instances/instance_relocation.hpp"
+#include "actors/instances/plans/instance_relocation.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/project_shares.hpp"

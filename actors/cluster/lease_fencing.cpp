@@ -1,7 +1,7 @@
 #include "actors/cluster/lease_fencing.hpp"
 
 #include "actors/config/server_keys.hpp"
-#include "actors/instances/instance_fence.hpp"
+#include "actors/instances/host/instance_fence.hpp"
 #include "backends/instance/fence/pool_mounts.hpp"
 #include "runtime/base/text.hpp"
 

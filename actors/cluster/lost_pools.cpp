@@ -1,7 +1,7 @@
 #include "actors/cluster/lost_pools.hpp"
 
 #include "actors/cluster/move_plans.hpp"
-#include "actors/instances/instance_relocation.hpp"
+#include "actors/instances/plans/instance_relocation.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/leases.hpp"

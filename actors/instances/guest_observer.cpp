@@ -1,9 +1,9 @@
 #include "actors/instances/guest_observer.hpp"
 
-#include "actors/instances/address_watch.hpp"
 #include "actors/instances/conditions.hpp"
+#include "actors/instances/host/address_watch.hpp"
+#include "actors/instances/host/machine_links.hpp"
 #include "actors/instances/instance_adapt.hpp"
-#include "actors/instances/machine_links.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "backends/instance/instance_driver.hpp"
 #include "net/cidr.hpp"

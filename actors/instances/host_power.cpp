@@ -2,8 +2,8 @@
 
 #include "actors/config/device_options.hpp"
 #include "actors/config/instance_nics.hpp"
+#include "actors/instances/host/instance_fence.hpp"
 #include "actors/instances/instance.hpp"
-#include "actors/instances/instance_fence.hpp"
 #include "actors/instances/instance_status.hpp"
 #include "actors/instances/instance_waves.hpp"
 #include "actors/messaging/cluster_view.hpp"

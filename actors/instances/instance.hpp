@@ -1,9 +1,9 @@
 #pragma once
 
-#include "actors/instances/exit_watch.hpp"
-#include "actors/instances/instance_volumes.hpp"
+#include "actors/instances/host/exit_watch.hpp"
+#include "actors/instances/host/instance_volumes.hpp"
+#include "actors/instances/host/path_watch.hpp"
 #include "actors/instances/move_guard.hpp"
-#include "actors/instances/path_watch.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/operations/saga.hpp"
 #include "actors/records/instance_lifecycle.hpp"

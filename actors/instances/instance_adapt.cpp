@@ -4,7 +4,7 @@
 #include "actors/config/application.hpp"
 #include "actors/config/project_keys.hpp"
 #include "actors/instances/conditions.hpp"
-#include "actors/instances/host_change.hpp"
+#include "actors/instances/host/host_change.hpp"
 #include "actors/instances/inside.hpp"
 #include "actors/instances/instance_guest.hpp"
 #include "actors/instances/instance_status.hpp"

@@ -3,7 +3,7 @@
 #include "actors/config/application.hpp"
 #include "actors/devices/host_device.hpp"
 #include "actors/instances/conditions.hpp"
-#include "actors/instances/host_change.hpp"
+#include "actors/instances/host/host_change.hpp"
 #include "actors/instances/instance_adapt.hpp"
 #include "actors/instances/instance_status.hpp"
 #include "actors/instances/instance_undo.hpp"

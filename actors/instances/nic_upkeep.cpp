@@ -1,7 +1,7 @@
 #include "actors/instances/nic_upkeep.hpp"
 
 #include "actors/config/instance_firewall.hpp"
-#include "actors/instances/host_change.hpp"
+#include "actors/instances/host/host_change.hpp"
 #include "actors/instances/instance_adapt.hpp"
 #include "actors/networks/host_watch.hpp"
 #include "actors/networks/repair_loop.hpp"

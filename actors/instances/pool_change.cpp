@@ -1,8 +1,8 @@
 #include "actors/instances/pool_change.hpp"
 
 #include "actors/devices/host_device.hpp"
+#include "actors/instances/host/instance_fence.hpp"
 #include "actors/instances/instance_adapt.hpp"
-#include "actors/instances/instance_fence.hpp"
 #include "actors/instances/instance_saved_state.hpp"
 #include "actors/instances/instance_status.hpp"
 #include "actors/messaging/ask.hpp"

@@ -1,5 +1,5 @@
 #include "actors/archives/unpacked_size.hpp"
-#include "actors/instances/instance_copy.hpp"
+#include "actors/instances/plans/instance_copy.hpp"
 #include "actors/jobs/backup_status.hpp"
 #include "actors/jobs/backups.hpp"
 #include "actors/jobs/replica_records.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance_import.hpp"
+#include "actors/instances/plans/instance_import.hpp"
 #include "actors/jobs/job_run.hpp"
 #include "actors/jobs/job_selection.hpp"
 #include "actors/jobs/jobs.hpp"

@@ -1,4 +1,4 @@
-#include "actors/instances/instance_snapshot.hpp"
+#include "actors/instances/plans/instance_snapshot.hpp"
 #include "actors/jobs/replicator.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/storage/volume_snapshots.hpp"

@@ -1,7 +1,7 @@
 #include "actors/store/placement_upkeep.hpp"
 
 #include "actors/cluster/failover_capacity.hpp"
-#include "actors/instances/instance_relocation.hpp"
+#include "actors/instances/plans/instance_relocation.hpp"
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/move_records.hpp"

@@ -1,5 +1,5 @@
-#include "actors/instances/arrivals.hpp"
-#include "actors/instances/instance_copy.hpp"
+#include "actors/instances/plans/arrivals.hpp"
+#include "actors/instances/plans/instance_copy.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"

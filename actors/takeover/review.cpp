@@ -1,6 +1,6 @@
 #include "actors/config/instance_kinds.hpp"
 #include "actors/config/project_keys.hpp"
-#include "actors/instances/inherited_ids.hpp"
+#include "actors/instances/plans/inherited_ids.hpp"
 #include "actors/storage/backup_index.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "actors/takeover/inventory.hpp"

@@ -1,6 +1,6 @@
 #include "gateway/apply/application_notes.hpp"
 
-#include "actors/instances/image_volumes.hpp"
+#include "actors/instances/plans/image_volumes.hpp"
 #include "actors/records/volume_records.hpp"
 #include "gateway/apply/dependencies.hpp"
 

@@ -1,7 +1,7 @@
 #include "gateway/apply/change_commit.hpp"
 
-#include "actors/instances/instance_create.hpp"
-#include "actors/instances/instance_trash.hpp"
+#include "actors/instances/plans/instance_create.hpp"
+#include "actors/instances/plans/instance_trash.hpp"
 #include "actors/operations/admission.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/architecture.hpp"

@@ -1,4 +1,4 @@
-#include "actors/instances/instance_backup.hpp"
+#include "actors/instances/plans/instance_backup.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/storage/backup_files.hpp"

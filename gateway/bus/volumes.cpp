@@ -1,7 +1,7 @@
 #include "actors/storage/volumes.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 
-#include "actors/instances/instance_volume_notes.hpp"
+#include "actors/instances/plans/instance_volume_notes.hpp"
 #include "gateway/bus/check.hpp"
 #include "gateway/bus/methods.hpp"
 #include "gateway/bus/page.hpp"

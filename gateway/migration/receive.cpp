@@ -1,4 +1,4 @@
-#include "actors/instances/recorded_idmap.hpp"
+#include "actors/instances/plans/recorded_idmap.hpp"
 #include "actors/operations/tenant_admission.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/refresh_guard.hpp"

@@ -119,8 +119,8 @@ struct received {
   std::string idmap;
   std::vector<write> original; // for the commit: see refresh_guard.hpp
 };
-/// Receives the volumes of that step (actors/instances/instance_receive.hpp). The sender is not told of the success
-/// yet.
+/// Receives the volumes of that step (actors/instances/plans/instance_receive.hpp). The sender is not told of the
+/// success yet.
 outcome<received> receive_instance(transfer_link& from, store& db, storage_driver& driver, const step_act& act,
                                    const receive_context& context);
 /// The same for a custom volume. Returns what its snapshots add to the commit.

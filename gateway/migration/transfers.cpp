@@ -2,8 +2,8 @@
 
 #include "actors/config/volume_content.hpp"
 #include "actors/instances/instance.hpp"
-#include "actors/instances/migrating_disks.hpp"
-#include "actors/instances/recorded_idmap.hpp"
+#include "actors/instances/plans/migrating_disks.hpp"
+#include "actors/instances/plans/recorded_idmap.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/settle_store.hpp"
 #include "actors/messaging/warnings.hpp"

@@ -1,6 +1,6 @@
 #include "gateway/migration/volume_receiver.hpp"
 
-#include "actors/instances/migrating_disks.hpp"
+#include "actors/instances/plans/migrating_disks.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "backends/storage/ids/disk_ids.hpp"
 #include "backends/storage/pool_layout.hpp"

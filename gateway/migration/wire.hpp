@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance_receive.hpp"
+#include "actors/instances/plans/instance_receive.hpp"
 #include "gateway/migration/message_channel.hpp"
 
 #include <optional>

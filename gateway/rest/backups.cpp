@@ -1,4 +1,4 @@
-#include "actors/instances/instance_backup.hpp"
+#include "actors/instances/plans/instance_backup.hpp"
 #include "actors/records/instance_records.hpp"
 #include "gateway/rest/backup_download.hpp"
 #include "gateway/rest/request.hpp"

@@ -1,4 +1,4 @@
-#include "actors/instances/volume_files.hpp"
+#include "actors/instances/host/volume_files.hpp"
 #include "gateway/rest/instance_root.hpp"
 #include "gateway/rest/request.hpp"
 #include "gateway/rest/routes.hpp"

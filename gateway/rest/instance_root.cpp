@@ -1,6 +1,6 @@
 #include "gateway/rest/instance_root.hpp"
 
-#include "actors/instances/volume_files.hpp"
+#include "actors/instances/host/volume_files.hpp"
 #include "actors/records/records.hpp"
 #include "runtime/keyed_work.hpp"
 

@@ -1,5 +1,5 @@
-#include "actors/instances/instance_snapshot.hpp"
-#include "actors/instances/retention.hpp"
+#include "actors/instances/plans/instance_snapshot.hpp"
+#include "actors/instances/plans/retention.hpp"
 #include "actors/records/instance_records.hpp"
 #include "gateway/rest/migration.hpp"
 #include "gateway/rest/request.hpp"

@@ -1,5 +1,5 @@
 #include "actors/storage/volumes.hpp"
-#include "actors/instances/instance_volume_notes.hpp"
+#include "actors/instances/plans/instance_volume_notes.hpp"
 #include "actors/storage/backup_index.hpp"
 #include "backends/image/archives.hpp"
 #include "gateway/rest/cluster/routes.hpp"

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance_import.hpp"
+#include "actors/instances/plans/instance_import.hpp"
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_import.hpp"
 

@@ -1,6 +1,6 @@
 #include "gateway/views/file_events.hpp"
 
-#include "actors/instances/volume_files.hpp"
+#include "actors/instances/host/volume_files.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/volume_records.hpp"

@@ -1,6 +1,6 @@
 #include "gateway/views/instance_view.hpp"
 
-#include "actors/instances/machine_links.hpp"
+#include "actors/instances/host/machine_links.hpp"
 #include "actors/records/instance_lifecycle.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/lifecycle_event.hpp"

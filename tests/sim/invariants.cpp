@@ -1,7 +1,7 @@
 #include "tests/sim/invariants.hpp"
 
 #include "actors/cloud/cloud_records.hpp"
-#include "actors/instances/instance_snapshot.hpp"
+#include "actors/instances/plans/instance_snapshot.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/pool_drivers.hpp"
 #include "actors/operations/operation_record.hpp"

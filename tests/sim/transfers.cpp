@@ -1,7 +1,7 @@
 #include "tests/sim/transfers.hpp"
 
 #include "actors/instances/guest.hpp"
-#include "actors/instances/instance_receive.hpp"
+#include "actors/instances/plans/instance_receive.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/storage/transfer_steps.hpp"

@@ -1,6 +1,6 @@
 #include "actors/daemon/scheduler.hpp"
-#include "actors/instances/instance_snapshot.hpp"
 #include "actors/instances/instances.hpp"
+#include "actors/instances/plans/instance_snapshot.hpp"
 #include "actors/records/location.hpp"
 #include "actors/storage/volume_snapshots.hpp"
 #include "tests/support/catch.hpp"

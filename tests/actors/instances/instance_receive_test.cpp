@@ -1,4 +1,4 @@
-#include "actors/instances/instance_receive.hpp"
+#include "actors/instances/plans/instance_receive.hpp"
 #include "actors/records/instance_records.hpp"
 #include "messages/time.hpp"
 #include "tests/actors/fakes.hpp"

@@ -1,4 +1,4 @@
-#include "actors/instances/retention.hpp"
+#include "actors/instances/plans/retention.hpp"
 #include "actors/records/instance_records.hpp"
 #include "tests/support/catch.hpp"
 

@@ -1,6 +1,6 @@
-#include "actors/instances/instance_import.hpp"
-#include "actors/instances/instance_receive.hpp"
 #include "actors/instances/instances.hpp"
+#include "actors/instances/plans/instance_import.hpp"
+#include "actors/instances/plans/instance_receive.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/resources/resources.hpp"

@@ -1,0 +1,29 @@
+#pragma once
+
+#include "actors/devices/disk_volumes.hpp"
+#include "actors/instances/host/volume_ids.hpp"
+#include "actors/messaging/services.hpp"
+
+namespace troupe {
+
+/// Attaches the Ceph disks that the devices name, and their custom volumes of the project `home`. Blocks. The error is
+/// that of the first required one; the others are attached all the same. With a `user`, the IDs of the volumes are
+/// prepared for it.
+outcome<void> lend_disks(const services& with, const std::string& home, const device_map& devices,
+                         instance_volumes& into, const volume_user* user = nullptr);
+
+/// Mounts a file system volume of this member without an instance, and leaves its IDs as they are. Blocks.
+outcome<disk_volume> mount_for_files(const services& with, const volume_record& record);
+
+/// To the instances actor, which then calls the function below.
+struct ceph_disk_unused {};
+/// Sends it, if this server has ever had a Ceph disk. Any thread.
+void check_ceph_disks(const services& with);
+/// Unmaps and unmounts the Ceph disks that no instance has. After a failure, it tries again with growing pauses.
+void release_unused_ceph_disks(caf::event_based_actor* self, services& with,
+                               std::chrono::milliseconds pause = std::chrono::milliseconds{100});
+
+/// Writes out the read-only volumes of shared pools, which other members may read from now on. Blocks.
+outcome<void> sync_for_readers(const services& with, const device_map& devices, const instance_volumes& volumes);
+
+} // namespace troupe
