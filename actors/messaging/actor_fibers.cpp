@@ -61,6 +61,17 @@ void actor_fibers::abandon() {
   std::exchange(all_, {}).clear();
 }
 
+bool finishes_within(caf::event_based_actor* self, std::optional<std::chrono::nanoseconds> timeout,
+                     const std::function<void()>& body) {
+  completion finished;
+  actor_fibers child{self};
+  child.run([&] {
+    body();
+    finished.complete();
+  });
+  return finished.wait(timeout);
+}
+
 void resume_now(fiber& waiting) {
   run_to_next_wait([&] { waiting.resume(); });
 }

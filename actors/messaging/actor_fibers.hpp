@@ -4,6 +4,7 @@
 #include "runtime/awaited.hpp"
 #include "runtime/fiber.hpp"
 #include "runtime/invariant.hpp"
+#include "runtime/keyed_work.hpp"
 
 #include <atomic>
 #include <exception>
@@ -31,10 +32,26 @@ public:
   void start(std::function<void()> body);
   /// Runs the body after that time. It needs no stack until then.
   void start_after(std::chrono::nanoseconds delay, std::function<void()> body);
+  /// For a handler: runs the body now, and answers the current request with the outcome that it returns.
+  template <class Body, class Reply = typename std::invoke_result_t<Body&>::value_type>
+  reply_promise<Reply> reply_with(Body body) {
+    reply_promise<Reply> promise = promise_of(self);
+    run([promise, body = std::move(body)] { answer(promise, body()); });
+    return promise;
+  }
+  /// The same for a step of an operation, which waits until the former step of that operation has ended.
+  template <class Step, class Body>
+  auto reply_in_turn(services& services, const Step& step, Body body) {
+    return in_turn(self, services, step, [this, body = std::move(body)](const auto& promise) {
+      run([promise, body] { answer(promise, body()); });
+    });
+  }
   /// Returns a function for any thread. Each of its calls starts the body, unless the group has ended.
   template <class... Arguments>
   std::function<void(Arguments...)> callback(std::type_identity_t<std::function<void(Arguments...)>> body) {
-    return [start = starter(), body = std::move(body)](Arguments... values) { start({}, std::bind_front(body, values...)); };
+    return [start = starter(), body = std::move(body)](Arguments... values) {
+      start({}, std::bind_front(body, values...));
+    };
   }
 
   /// Each fiber checks again what it waits for.
@@ -55,6 +72,11 @@ private:
   std::shared_ptr<actor_fibers*> token_ = std::make_shared<actor_fibers*>(this); // timers and callbacks need it
   uint64_t wakes_ = 0;
 };
+
+/// For a fiber of that actor: runs `body` on another fiber, and waits for it. False: the time is over, and the body was
+/// abandoned at its current wait. The body's blocking work must therefore not refer to the caller's stack.
+bool finishes_within(caf::event_based_actor* self, std::optional<std::chrono::nanoseconds> timeout,
+                     const std::function<void()>& body);
 
 /// In the fiber's actor: resumes it now, and asserts that it holds no read view at its next wait.
 void resume_now(fiber& waiting);
@@ -78,6 +100,13 @@ std::optional<std::invoke_result_t<Work&>> await_task(const Submit& submit, Work
   if (is_accepted) fiber::current()->wait_until([&] { return has_ended.load(); });
   if (failure) std::rethrow_exception(failure);
   return result;
+}
+
+/// A `submit` for `await_task`. Work that hangs holds up only other work with the same key (keyed_work.hpp).
+inline auto keyed_submitter(blocking_pool& threads, std::string key) {
+  return [&threads, key = std::move(key)](std::function<void()> task) {
+    return threads.submit(keyed_work{key, std::move(task)});
+  };
 }
 
 /// Outside programs and servers may answer with JSON of another form, whose reader then throws.

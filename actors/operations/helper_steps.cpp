@@ -1,7 +1,9 @@
 #include "actors/operations/helper_steps.hpp"
 
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/fiber_requests.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 namespace troupe {
@@ -21,6 +23,13 @@ void run_operation(caf::event_based_actor* self, const services& with, role whom
         begun ? ask<operation_record>(self, with.find(role::operations), await_operation{id_of(*begun)}, ended)
               : ended(begun);
       });
+}
+
+outcome<void> run_operation_on_fiber(caf::event_based_actor* self, const services& services, role whom,
+                                     question<operation_record> request) {
+  const auto begun = TRY(await_reply<operation_record>(self, services.find(whom), std::move(request)));
+  const await_operation end{id_of(begun)};
+  return await_reply<operation_record>(self, services.find(role::operations), end).and_then(outcome_of);
 }
 
 outcome<void> run_operation_and_wait(const services& with, role whom, question<operation_record> request) {

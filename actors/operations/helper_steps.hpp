@@ -12,6 +12,9 @@ outcome<void> outcome_of(const operation_record& ended);
 /// Asks that role for an operation; `then` hears how it has ended, or why it did not begin.
 void run_operation(caf::event_based_actor* self, const services& with, role whom, question<operation_record> request,
                    std::function<void(outcome<void>)> then);
+/// The same for a fiber of that actor.
+outcome<void> run_operation_on_fiber(caf::event_based_actor* self, const services& services, role whom,
+                                     question<operation_record> request);
 /// The same for threads that may block.
 outcome<void> run_operation_and_wait(const services& with, role whom, question<operation_record> request);
 

@@ -1,7 +1,7 @@
 #pragma once
 
-#include "actors/messaging/member_requests.hpp"
 #include "actors/messaging/actor_fibers.hpp"
+#include "actors/messaging/member_requests.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/records/location.hpp"
 #include "backends/cancel_token.hpp"

@@ -56,7 +56,8 @@ void await_earlier_work(job_context& job) {
 
 job_set::job_set(caf::event_based_actor* self, services& with, role runner, job_body resume,
                  std::function<void()> ended)
-    : with_{with}, runner_{runner}, resume_{std::move(resume)}, ended_{std::move(ended)}, fibers_{self, with.is_stopping} {}
+    : with_{with}, runner_{runner}, resume_{std::move(resume)}, ended_{std::move(ended)}, fibers_{self,
+                                                                                                  with.is_stopping} {}
 
 std::shared_ptr<job_set> job_set::make(caf::event_based_actor* self, services& with, role runner, job_body resume,
                                        std::function<void()> ended) {

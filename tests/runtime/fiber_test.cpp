@@ -1,5 +1,6 @@
 #include "runtime/awaited.hpp"
 #include "runtime/fiber.hpp"
+#include "runtime/fiber_mutex.hpp"
 #include "tests/support/catch.hpp"
 
 #include <map>
@@ -80,4 +81,56 @@ TEST_CASE("a thread waits for a result by blocking") {
   std::jthread other{result, 7};
   CHECK(result.get() == 7);
   CHECK(!completion{}.wait(1ms));
+}
+
+TEST_CASE("an exception of a fiber leaves the call that has resumed it") {
+  manual_executor on;
+  const auto thrower = on.start([] { throw std::runtime_error{"broken"}; });
+  CHECK_THROWS_WITH(on.run(), "broken");
+  CHECK(fiber::current() == nullptr);
+}
+
+TEST_CASE("an abandoned fiber keeps its stack until its blocking work has ended") {
+  manual_executor on;
+  const auto resource = std::make_shared<int>();
+  std::function<void()> end_work;
+  bool went_on = false;
+  auto waiter = on.start([&] {
+    const auto held = resource;
+    end_work = fiber::current()->owning_waker();
+    fiber::current()->wait_until([&, looks = 0]() mutable { return ++looks > 1; });
+    went_on = true;
+  });
+  on.run();
+  waiter->abandon();
+  std::exchange(waiter, nullptr)->waker()();
+  on.run();
+  CHECK(resource.use_count() == 2);
+  end_work();
+  on.run();
+  CHECK(resource.use_count() == 1);
+  CHECK_FALSE(went_on);
+}
+
+TEST_CASE("fibers get a mutex in the order of their calls, also if some give up or end") {
+  manual_executor on;
+  fiber_mutex mutex;
+  std::string order;
+  const auto take = [&](char name) {
+    return on.start([&, name] {
+      const auto locked = mutex.lock();
+      order += name;
+      completion{}.wait(10s);
+    });
+  };
+  const auto first = take('a');
+  auto destroyed = take('b');
+  const auto impatient = on.start([&] { order += mutex.try_lock_for(1s) ? 'c' : '-'; });
+  const auto last = take('d');
+  on.run(1s);
+  CHECK(order == "a-");
+  destroyed.reset();
+  on.run(10s);
+  CHECK(order == "a-d");
+  CHECK_FALSE(mutex.is_locked());
 }
