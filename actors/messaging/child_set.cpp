@@ -10,6 +10,8 @@ namespace {
 
 struct delay_over {};
 
+constexpr warning_kind failed_assertion{"Internal error in an actor", schema::Warning::Severity::HIGH};
+
 actor_start delayed(actor_start behavior, std::chrono::milliseconds delay) {
   return [behavior = std::move(behavior), delay](caf::event_based_actor* self) -> caf::behavior {
     self->set_default_handler(caf::skip);
@@ -78,7 +80,11 @@ void child_set::forget(const std::string& name) {
 }
 
 void child_set::record_failure(const std::string& name, const caf::error& why) {
-  auto id = kind_ + '/' + name, reason = to_string(why);
+  const auto assertion = failed_assertion_in(why);
+  auto id = kind_ + '/' + name, reason = assertion.value_or(to_string(why));
+  if (assertion)
+    raise_warning(with_, failed_assertion, "", "/1.0/actors/" + id,
+                  "Actor " + id + " was restarted, because this did not hold: " + reason + ". Please report this bug");
   auto& past = failed_[name];
   ++past.restarts;
   past.failures.push_back(parent_->clock().now());

@@ -1,12 +1,25 @@
 #include "actors/messaging/supervised_actor.hpp"
 
 #include "runtime/actor_error.hpp"
+#include "runtime/invariant.hpp"
 #include "runtime/test_points.hpp"
 
 namespace troupe {
 namespace {
 
 using steady = std::chrono::steady_clock;
+
+constexpr auto assertion_category = caf::atom("assertion");
+
+caf::error exit_reason_for(caf::scheduled_actor* actor, std::exception_ptr& thrown) {
+  try {
+    std::rethrow_exception(thrown);
+  } catch (const invariant_violation& violation) {
+    return {1, assertion_category, caf::make_message(std::string{violation.what()})};
+  } catch (...) {
+    return caf::scheduled_actor::default_exception_handler(actor, thrown);
+  }
+}
 
 const letter* letter_in(caf::mailbox_element& message) {
   return message.content().match_elements<letter>() ? &message.content().get_as<letter>(0) : nullptr;
@@ -30,6 +43,16 @@ traced_message describe_element(caf::mailbox_element& message, const actor_info&
 }
 
 } // namespace
+
+std::optional<std::string> failed_assertion_in(const caf::error& exit_reason) {
+  if (!exit_reason || exit_reason.category() != assertion_category) return std::nullopt;
+  return exit_reason.context().get_as<std::string>(0);
+}
+
+caf::behavior supervised_actor::make_behavior() {
+  set_exception_handler(exit_reason_for);
+  return std::exchange(start_, nullptr)(this);
+}
 
 actor_info* supervised_actor::info_of(caf::abstract_actor* actor) {
   auto* supervised = dynamic_cast<supervised_actor*>(actor);

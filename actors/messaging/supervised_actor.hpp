@@ -23,7 +23,7 @@ public:
   static actor_info* info_of(caf::abstract_actor* actor);
 
 protected:
-  caf::behavior make_behavior() override { return std::exchange(start_, nullptr)(this); }
+  caf::behavior make_behavior() override;
 
 private:
   void note_request(caf::mailbox_element& message);
@@ -35,5 +35,8 @@ private:
   std::map<const caf::mailbox_element*, actor_info::time> arrivals_; // while a trace runs; under the info's lock
   std::atomic<bool> has_arrivals_ = false;
 };
+
+/// The statement of the assertion whose failure has ended such an actor. nullopt: it has ended for another reason.
+std::optional<std::string> failed_assertion_in(const caf::error& exit_reason);
 
 } // namespace troupe

@@ -149,6 +149,8 @@ class Session:
         for host in self.world.hosts.values():
             while host.ignored_signals:
                 yield Finding(4, "daemon-stays", f"the daemon of {host.name} does not end after {host.ignored_signals.pop().name}")
+            for assertion in host.new_failed_assertions():
+                yield Finding(4, "failed-assertion", f"the daemon of {host.name} logs: {assertion}")
             if host.is_on and not host.api.answers():
                 yield Finding(4, "daemon-ended", f"the daemon of {host.name} has ended by itself")
                 host.spawn_daemon()

@@ -1,8 +1,10 @@
+#include "actors/messaging/actor_fibers.hpp"
 #include "actors/messaging/child_set.hpp"
 #include "actors/messaging/stall_watch.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/location.hpp"
 #include "tests/actors/saga_stage.hpp"
+#include "tests/support/invariant_check.hpp"
 
 #include <random>
 
@@ -12,6 +14,7 @@ using namespace std::chrono_literals;
 namespace {
 
 struct ping {};
+struct break_invariant {};
 
 // A parent with one child "w", which it restarts whenever it fails.
 struct family : stage {
@@ -33,11 +36,19 @@ struct family : stage {
   void start() {
     children->start("w", [this](caf::event_based_actor* self) -> caf::behavior {
       ++starts;
+      const auto fibers = std::make_shared<actor_fibers>(self);
       return handlers{[this, self](ping) -> answers<void> {
-        ++answered;
-        if (answers_pings) return {};
-        return hung.emplace_back(promise_of(self));
-      }};
+                        ++answered;
+                        if (answers_pings) return {};
+                        return hung.emplace_back(promise_of(self));
+                      },
+                      [fibers](break_invariant) {
+                        fibers->run([] {
+                          pause_for(1s);
+                          check_invariant(false, "one is two");
+                        });
+                      },
+                      [](const resume& work) { work.run(); }};
     });
   }
   void in_parent(std::function<void()> work) {
@@ -83,6 +94,38 @@ TEST_CASE("a child's restarts back off, and its messages wait meanwhile") {
   f.pass(child_set::restart_period);
   f.kill();
   CHECK(f.starts == 6);
+}
+
+TEST_CASE("a failed assertion on a fiber restarts its actor, with a warning") {
+  family f;
+  expect_invariant_violation();
+  post(f.children->find("w"), break_invariant{});
+  f.d.run();
+  CHECK(f.starts == 1);
+  f.pass(1s);
+  CHECK(f.starts == 2);
+  CHECK(f.warnings_in_force({"Internal error in an actor"}) == names{"/1.0/actors/worker/w"});
+}
+
+TEST_CASE("the fibers, timers and callbacks of a group end with it") {
+  family f;
+  std::optional<actor_fibers> group;
+  std::function<void()> callback;
+  int runs = 0;
+  f.in_parent([&] {
+    group.emplace(caf::actor_cast<caf::event_based_actor*>(f.actors.back()));
+    group->start_after(1s, [&] { ++runs; });
+    group->run([&] {
+      pause_for(1s);
+      ++runs;
+    });
+    callback = group->callback([&] { ++runs; });
+  });
+  const bool ends = GENERATE(true, false);
+  if (ends) f.in_parent([&] { group.reset(); });
+  callback();
+  f.pass(1s);
+  CHECK(runs == (ends ? 0 : 3));
 }
 
 TEST_CASE("a child that exceeds its restart budget is paused, with a warning") {
@@ -210,7 +253,7 @@ TEST_CASE("a message that outgrows its first segment stays readable") {
 
 TEST_CASE("new kinds of steps have a schema for their arguments") {
   // Do not raise this number. Lower it when an older kind gets a schema.
-  CHECK(std::ranges::count(step_kinds(), uint64_t{0}, &step_kind::arguments) == 48);
+  CHECK(std::ranges::count(step_kinds(), uint64_t{0}, &step_kind::arguments) == 38);
   auto step = typed_step<mail::NetworkStep>("network.apply", [](auto args) { args.setNetwork("br0"); });
   CHECK(step.args == config_map{{"network", "br0"}, {"project", "default"}, {"type", "bridge"}});
   CHECK(view(arguments_of<mail::NetworkStep>({"network.apply", {{"network", "old"}}})->getType()) == "bridge");

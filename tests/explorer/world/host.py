@@ -20,6 +20,7 @@ UPLINK = "eth0"
 SPARE_INTERFACES = {"vx0": "link add vx0 type vxlan id 5 dstport 4789", "tap0": "tuntap add tap0 mode tap"}
 STATE_DIRECTORY = "/var/lib/explored"  # the tests of the packages look for the usual path among the loop devices of the whole kernel
 DISK_MIB = 4096
+FAILED_ASSERTION = "Internal error: an invariant is violated"
 START_SECONDS = 120
 
 # A sysfs shows the interfaces of the namespace that has mounted it. The kernel lets a container mount /proc or /sys only if one without
@@ -53,6 +54,7 @@ class Host:
         self.mac = f"02:77:00:00:01:{number:02x}"  # with another after a reboot, its neighbors would not reach it for a while
         self.disk = world.directory / name
         self.log = world.directory / f"{name}.log"
+        self._log_bytes_read = 0
         self.state = self.disk / os.path.basename(STATE_DIRECTORY)
         self.api = Api(self.state / "unix.socket")
         self.holder = self.pid = self.resolver = None
@@ -127,6 +129,16 @@ class Host:
         variables = [f"{name}={value}" for name, value in self.world.daemon_environment().items()]
         words = ["setsid", "--fork", "env", *variables, str(self.world.daemon), "--dir", STATE_DIRECTORY]
         self._tell_init(f"{shlex.join(words)} </dev/null >>{self.log} 2>&1")
+
+    def new_failed_assertions(self):
+        """The daemon only restarts the actor, so its clients may notice nothing."""
+        if not self.log.exists():
+            return []
+        with open(self.log, "rb") as log:
+            log.seek(self._log_bytes_read)
+            lines = log.read().decode(errors="replace").splitlines()
+            self._log_bytes_read = log.tell()
+        return [line[line.index(FAILED_ASSERTION):] for line in lines if FAILED_ASSERTION in line]
 
     def await_daemon(self):
         if not within(START_SECONDS, self.api.answers):
