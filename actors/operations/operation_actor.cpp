@@ -11,6 +11,7 @@
 #include "actors/records/records.hpp"
 #include "actors/records/visibility.hpp"
 #include "messages/try.hpp"
+#include "runtime/invariant.hpp"
 #include "runtime/test_points.hpp"
 
 #include <caf/event_based_actor.hpp>
@@ -56,6 +57,7 @@ caf::actor performer_of(const operation_ptr& op, const saga_step& step) {
 
 void perform(const operation_ptr& op, const saga_step& step, std::function<void(const step_result&)> then,
              on_error otherwise) {
+  check_invariant(!op->turn, "the steps of an operation do not overlap");
   auto ended = [op, then, otherwise](const outcome<step_done>& done) {
     op->turn.reset();
     done ? then({decode((*done)->getMore()), to_map((*done)->getMetadata())}) : otherwise(done.error());
@@ -110,6 +112,8 @@ effect cancel_effect(const operation_data& op) {
 
 // From here on there is no way back by a cancel; who else may undo this operation is decided by the journal.
 void commit_now(operation_ptr op) {
+  check_invariant(op->now <= phase::committing && op->at == op->before.size() && !op->cancel_asked,
+                  "a saga commits after all its steps, and not after a cancellation");
   op->now = phase::committing;
   op->record = with_cancel(op->record, effect::NO);
   bool over = op->after.empty();
@@ -143,6 +147,7 @@ void take_result(const operation_ptr& op, const step_result& result) {
 }
 
 void run_before(operation_ptr op, size_t step) {
+  check_invariant(op->now == phase::before && !op->recovered, "steps before the commit run only in the first attempt");
   op->at = step;
   op->pins.reach(step);
   if (op->cancel_asked)
@@ -192,6 +197,7 @@ void undo_optional_step(const operation_ptr& op, size_t step, const error& why) 
 }
 
 void run_after(operation_ptr op, size_t step) {
+  check_invariant(op->recovered || op->now != phase::undoing, "a saga that rolls back is not completed");
   op->now = phase::after;
   op->at = step;
   op->pins.reach(op->before.size() + 1 + step);
@@ -224,6 +230,7 @@ void run_after(operation_ptr op, size_t step) {
 
 // The failed step is undone too: it may have got half way.
 void undo(operation_ptr op, size_t steps, error why, state how) {
+  check_invariant(op->now == phase::undoing && how != state::SUCCEEDED, "only a saga that has failed is undone");
   if (steps == 0) {
     bool left = op->something_left;
     return end(op, left ? state::UNKNOWN : how, left ? journal_undoing : std::string_view{}, std::move(why));
@@ -257,6 +264,7 @@ void undo(operation_ptr op, size_t steps, error why, state how) {
 // Who wants to undo says so in the journal first. A commit that is still on its way then fails; or it was there first,
 // or somebody else is undoing already, and this fails.
 void begin_undo(operation_ptr op, size_t steps, error why, state how) {
+  check_invariant(op->now <= phase::committing, "a saga begins to roll back once, and not after its commit");
   why = shown_error(op->head->who, std::move(why));
   if (how == state::CANCELLED && op->head->is_revoked && op->head->is_revoked())
     why.message += ": not authorized, as the client is no longer trusted or has lost a permission";
@@ -411,12 +419,9 @@ void recover(operation_ptr op, std::string_view phase, bool is_first = true) {
 
 namespace running_operation {
 
-operation_ptr make_data(caf::event_based_actor* self, services& with, operation_record record) {
-  return std::make_shared<operation_data>(
-      operation_data{with, self, std::move(record), std::make_shared<header>(), {}, {}, {}, {}});
-}
-
 void end(operation_ptr op, state how, std::string_view journal, error why) {
+  check_invariant(is_over(how), "an operation ends in a final state");
+  check_invariant(journal.empty() == (how != state::UNKNOWN), "only an operation with leftovers stays in the journal");
   op->now = phase::ending;
   op->pins.release();
   auto ended = in_state(op->record, how, how == state::SUCCEEDED ? nullptr : &why);
@@ -432,24 +437,6 @@ void end(operation_ptr op, state how, std::string_view journal, error why) {
                 send(op->self, op->with.find(role::operations), result);
                 done();
               });
-}
-
-void show_now_and_then(const operation_ptr& op, bool soon) {
-  auto tell = [op = op.get()] {
-    // The end or the commit is on its way to the disk: what is written after it must not be older.
-    if (op->now != phase::before && op->now != phase::after) return;
-    auto shown = with_summed_progress(op->record, op->with.db.read(), &op->settled);
-    // This actor can outlive a failed OPERATIONS actor for a moment, and its successor may have ended the operation.
-    std::string in_journal{op->now == phase::before ? journal_running : journal_committed};
-    batch seen{{{table::journal, id_of(shown), in_journal}},
-               {put(table::operations, id_of(shown), shown)},
-               {operation_event(shown)}};
-    commit(op->self, op->with, seen, [](const outcome<void>& done) {
-      if (!done && done.error().code != fault::precondition)
-        log().error("Cannot store the progress of an operation: {}", done.error().message);
-    });
-  };
-  soon ? op->pace.tell_soon(op->self, tell) : op->pace.tell_later(op->self, tell);
 }
 
 } // namespace running_operation

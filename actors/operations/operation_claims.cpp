@@ -2,6 +2,7 @@
 
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/records.hpp"
+#include "runtime/invariant.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -44,6 +45,7 @@ outcome<std::optional<claim_answer>> request_claims::begun(const std::string& ke
 }
 
 claim_answer request_claims::grant(const std::string& key, const header& head) {
+  check_invariant(!held_.contains(key), "one request at a time has the claim to a request id");
   auto& held = held_[key];
   held.number = next_++;
   held.digest = head.request_digest;

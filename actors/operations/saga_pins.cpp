@@ -9,6 +9,7 @@
 #include "backends/storage/storage_driver.hpp"
 #include "messages/json_text.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/invariant.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -221,6 +222,7 @@ void saga_pins::force(caf::event_based_actor* self, const services& with, const 
 
 // Messages on their way may keep the saga's state alive after its actor has failed.
 void saga_pins::keep(caf::event_based_actor* self, pins_ptr pins) {
+  check_invariant(held_ == nullptr, "a saga takes its pins once, and all together");
   self->attach_functor([pins] { pins->release(); });
   held_ = std::move(pins);
 }
