@@ -1,6 +1,7 @@
 #include "actors/operations/adapt_arguments.hpp"
 
 #include <algorithm>
+#include <sstream>
 
 namespace troupe {
 namespace {
@@ -30,6 +31,22 @@ expansion from_arguments(const config_map& args) {
     out.devices[swap_slashes(key.substr(7, slash - 7))][key.substr(slash + 1)] = value;
   }
   return out;
+}
+
+void add_changed_devices(config_map& args, const device_map& before, const device_map& after) {
+  auto& names = args["changed"];
+  for (const auto& [name, device] : before)
+    if (!after.contains(name)) names += name + '\n';
+  for (const auto& [name, device] : after)
+    if (!before.contains(name) || before.at(name) != device) names += name + '\n';
+}
+
+std::optional<std::set<std::string>> changed_devices(const config_map& args) {
+  if (!args.contains("changed")) return std::nullopt;
+  std::set<std::string> names;
+  std::istringstream lines{args.at("changed")};
+  for (std::string name; std::getline(lines, name);) names.insert(name);
+  return names;
 }
 
 } // namespace troupe

@@ -7,6 +7,7 @@
 #include "actors/operations/consequences.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/job_kinds.hpp"
+#include "actors/operations/leftovers.hpp"
 #include "actors/operations/live_starts.hpp"
 #include "actors/operations/operation_claims.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -187,17 +188,14 @@ answers<operation_record> refuse_until_settled(const operations_ptr& all, const 
   return promise;
 }
 
-// A guest that lets go of nothing keeps changes from being undone until it is gone.
-bool is_forced_stop(const saga& what) {
-  return what.kind == "instance.stop" && !what.before.empty() && get(what.before[0].args, "force") == "true";
-}
-
 // A client can read the end of a recovery from the database before the operation's actor has reported it here.
-std::optional<std::string> unfinished_of(const operations_ptr& all, const std::string& entity) {
+std::optional<std::string> find_blocking_leftover(const operations_ptr& all, const saga& plan) {
+  const auto& entity = plan.entity;
   for (auto at = all->unfinished.lower_bound({entity, ""}); at != all->unfinished.end() && at->first == entity; ++at) {
     auto records = all->with.db.read();
     auto record = load<schema::Operation>(records, table::operations, at->second);
-    if (!record || !is_settled(*record) || records.get(table::journal, at->second)) return at->second;
+    const bool is_left = !record || !is_settled(*record) || records.get(table::journal, at->second);
+    if (is_left && is_blocked_by(plan, record.value_or(operation_record{}))) return at->second;
   }
   return std::nullopt;
 }
@@ -213,8 +211,7 @@ answers<operation_record> begin_or_refuse(const operations_ptr& all, const begin
   all->unstored.store_all(); // or a restart would undo those operations again, on top of this one
   if (all->running.all().size() >= running_max)
     return error{fault::busy, "Too many operations are running; try again later"};
-  if (auto before = unfinished_of(all, what.entity); before && !is_forced_stop(what))
-    return refuse_until_settled(all, *before);
+  if (auto before = find_blocking_leftover(all, what)) return refuse_until_settled(all, *before);
   return hand_over(all->self, begin(all, *plan, *claim), request);
 }
 
@@ -323,6 +320,14 @@ void pass_on_progress(const operations_ptr& all, const operation_progress& progr
 
 // ---- the end
 
+// What a running guest has kept from being undone can be undone once it has stopped.
+void recover_leftovers_of(const operations_ptr& all, const std::string& entity) {
+  std::vector<std::string> left;
+  for (auto at = all->unfinished.lower_bound({entity, ""}); at != all->unfinished.end() && at->first == entity; ++at)
+    if (!all->running.find(at->second)) left.push_back(at->second);
+  for (const auto& id : left) recover(all, id);
+}
+
 void over(const operations_ptr& all, const std::string& id, const operation_record& record) {
   all->running.forget(id);
   all->recovering.erase(id);
@@ -339,6 +344,8 @@ void over(const operations_ptr& all, const std::string& id, const operation_reco
     for (auto& waiter : waiters.mapped()) waiter(record);
   if (record.read([](schema::Operation::Reader op) { return view(op.getKind()) == "server.update"; }))
     send(all->self, all->self, trim_old{});
+  if (view(record.view()->getKind()) == "instance.stop" && state_of(record) == schema::Operation::State::SUCCEEDED)
+    recover_leftovers_of(all, entity);
 }
 
 // Another actor finishes what this one had begun. A recovery that ends by itself has given up.
