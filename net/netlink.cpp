@@ -48,8 +48,12 @@ outcome<socket_ptr> open_socket(int protocol) {
 outcome<socket_ptr> open_route_socket() { return open_socket(NETLINK_ROUTE); }
 
 outcome<socket_ptr> open_route_socket_of(pid_t leader) {
-  unique_fd space{open(("/proc/" + std::to_string(leader) + "/ns/net").c_str(), O_RDONLY | O_CLOEXEC)};
-  if (!space) return fail_errno(errno, "Cannot open the network namespace of process " + std::to_string(leader));
+  return open_route_socket_in("/proc/" + std::to_string(leader) + "/ns/net");
+}
+
+outcome<socket_ptr> open_route_socket_in(const std::string& namespace_path) {
+  unique_fd space{open(namespace_path.c_str(), O_RDONLY | O_CLOEXEC)};
+  if (!space) return fail_errno(errno, "Cannot open the network namespace " + namespace_path);
   outcome<socket_ptr> socket = fail(fault::internal, "No socket was created");
   // A socket belongs for ever to the namespace it was made in, so only its making has to happen inside: in a thread
   // that ends there. The way back, which could fail and leave a worker in an instance's namespace, is not needed.

@@ -46,6 +46,8 @@ outcome<socket_ptr> open_socket(int protocol);
 outcome<socket_ptr> open_route_socket();
 /// One of the network namespace of process `leader`; the calling thread stays where it is.
 outcome<socket_ptr> open_route_socket_of(pid_t leader);
+/// The same for the namespace that this file stands for.
+outcome<socket_ptr> open_route_socket_in(const std::string& namespace_path);
 /// All links; all addresses; all routes.
 outcome<cache_ptr> dump_links(nl_sock* socket);
 outcome<cache_ptr> dump_addresses(nl_sock* socket);

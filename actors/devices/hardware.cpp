@@ -2,6 +2,7 @@
 
 #include "backends/host/host_use.hpp"
 #include "messages/json_text.hpp"
+#include "net/link_loans.hpp"
 #include "net/links.hpp"
 #include "net/virtual_function.hpp"
 #include "runtime/base/text.hpp"
@@ -217,7 +218,13 @@ void release_hardware_of(const std::string& table) {
     log().error("A device of {} was not given back to the host: {}", table, done.error().message);
 }
 
+void take_back_interfaces() {
+  if (const auto done = take_back_abandoned_links(); !done)
+    log().error("An interface was not given back to the host: {}", done.error().message);
+}
+
 void release_unused_hardware(const state_dir& dir, instance_driver& containers, instance_driver& vms) {
+  take_back_interfaces();
   auto prefix = "troupe-" + dir.id + "-";
   for (auto& table : device_claims::instances()) {
     auto is_down = [&](instance_driver& driver) {

@@ -39,7 +39,10 @@ outcome<void> release_hardware(const placed_device& it, std::optional<uint32_t> 
 /// Gives back all hardware of an instance that does not run. `table`: as in `placed_device`. A failure is logged, and
 /// the claim stays for the next attempt.
 void release_hardware_of(const std::string& table);
-/// The same for all instances of this daemon that do not run. Before there are actors.
+/// Takes back the interfaces of all containers that have exited or rebooted. A failure is logged, and the next call
+/// tries again.
+void take_back_interfaces();
+/// Both of these for all instances of this daemon that do not run. Before there are actors.
 void release_unused_hardware(const state_dir& dir, instance_driver& containers, instance_driver& vms);
 
 } // namespace troupe
