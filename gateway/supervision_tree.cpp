@@ -41,7 +41,7 @@ std::shared_ptr<actor_info> top_level_info(const services& with, const std::stri
   return info;
 }
 
-// Commits block, and fibers must stay on one thread.
+// Commits block. The others plan work over many resources, which would delay all other actors.
 bool needs_own_thread(role who) {
   return who == role::store || who == role::moves || who == role::backups || who == role::cloud || who == role::apply ||
          who == role::trash;

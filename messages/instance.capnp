@@ -48,6 +48,8 @@ struct InstanceConditions {
   oomKills       @3 :UInt64;                 # since its last start
   pendingRestart @4 :List(Text);             # changed config keys that take effect at its next start
   lastExit       @5 :Exit $Json.nullable;
+  summary        @6 :Text;                   # start-failed, restarting, crashed, unhealthy or needs-restart; empty: none
+  summaryText    @7 :Text;                   # the same for a list, such as "Crashed, exit 1"
 
   struct Address { interface @0 :Text; address @1 :Text; }
   struct Exit {
@@ -200,6 +202,9 @@ struct ChangeInstanceState {
   timeout  @1 :Int64 = -1;    # seconds
   force    @2 :Bool;
   stateful @3 :Bool;
+  killOnTimeout  @4 :Bool;    # a stop or restart kills the instance after the timeout, instead of failing. A negative
+                              # timeout is then the instance's own grace period
+  keepsEphemeral @5 :Bool $Json.hidden;   # the server will start it again, so the stop does not delete it
 }
 
 struct RenameInstance {

@@ -2,9 +2,9 @@
 
 #include "actors/archives/lost_things.hpp"
 #include "actors/archives/lost_trash.hpp"
+#include "actors/messaging/actor_fibers.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/networks/networks.hpp"
-#include "actors/messaging/actor_fibers.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/expander.hpp"

@@ -254,10 +254,7 @@ outcome<void> plan_power(cloud_host& host, planned_change& plan) {
           spec->read([&](auto s) { return shown_status_of(records, s); }).read([](auto s) { return s.getState(); });
       if (starts || state != schema::InstanceStatus::State::STOPPED)
         plan.found.notes.push_back("The " + title_of_resource({table::instances, key}) +
-                                   (starts ? " is started"
-                                    : spec->read([](auto s) { return s.getEphemeral(); })
-                                        ? " is ephemeral, and is DELETED"
-                                        : " is STOPPED"));
+                                   (starts ? " is started" : " is STOPPED"));
     }
   return {};
 }

@@ -2,6 +2,7 @@
 
 #include "actors/cloud/cloud_job.hpp"
 #include "actors/cloud/damage.hpp"
+#include "actors/instances/stop_grace.hpp"
 #include "actors/records/boot_order.hpp"
 #include "actors/records/expander.hpp"
 #include "messages/try.hpp"
@@ -102,7 +103,6 @@ outcome<void> suspend_failover(const cloud_job& job) {
 }
 
 outcome<void> stop_instances(const cloud_job& job) {
-  constexpr int64_t usual_timeout = 30;
   auto running = online_instances(job.records());
   std::erase_if(running, [](auto& one) { return !one.runs; });
   sort_by_priority(job.records(), running, "boot.stop.priority");
@@ -113,12 +113,16 @@ outcome<void> stop_instances(const cloud_job& job) {
   }));
   auto failed = TRY(change_in_waves(job, running, [](auto& one, state_builder to) {
     to.setAction("stop");
-    to.setTimeout(one.number("boot.host_shutdown_timeout", usual_timeout));
+    to.setTimeout(shutdown_timeout_s(one.config));
+    to.setKillOnTimeout(true);
+    to.setKeepsEphemeral(true);
   }));
+  // The stop may have been refused, or its member may have a release that does not kill after the timeout.
   std::erase_if(running, [&](auto& one) { return !failed.contains(one.key); });
   failed = TRY(change_in_waves(job, running, [](auto&, state_builder to) {
     to.setAction("stop");
     to.setForce(true);
+    to.setKeepsEphemeral(true);
   }));
   return check_states(job, running, failed, false);
 }

@@ -66,12 +66,11 @@ private:
   }
 
   /// It succeeds if the instance has that state already.
-  outcome<void> change_state(const char* action, bool force = false) {
-    auto done = request<schema::ChangeInstanceState>({change_to(plan_.project, action, -1, force).body, own_});
-    return !done && done.error().code == fault::wrong_state &&
-                   (booted_at() == 0) == (action == std::string_view{"stop"})
-               ? outcome<void>{}
-               : done;
+  outcome<void> change_state(const char* action) {
+    const bool stops = action == std::string_view{"stop"};
+    const auto change = stops ? stop_request(plan_.project, temporary_stop) : change_to(plan_.project, action);
+    auto done = request<schema::ChangeInstanceState>({change.body, own_});
+    return !done && done.error().code == fault::wrong_state && (booted_at() == 0) == stops ? outcome<void>{} : done;
   }
 
   status_record status() const {
@@ -166,7 +165,7 @@ private:
       put.setRestoreDiskVolumesMode("all-exclusive");
     });
     return when_not_busy([&]() -> outcome<void> {
-      if (!change_state("stop")) TRY(change_state("stop", true));
+      TRY(change_state("stop"));
       return request<schema::UpdateInstance>({restore, keeping});
     });
   }

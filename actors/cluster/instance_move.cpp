@@ -248,16 +248,12 @@ bool is_running_here(const snapshot& records, const std::string& key) {
 }
 
 outcome<void> stop_for_move(job_context& job, const std::string& key) {
-  auto spec = own_instance(job.records(), key);
-  if (!spec) return fail(fault::not_found, "Instance not found");
-  auto config = spec->read([&](auto s) { return expand(job.records(), s).config; });
-  auto timeout = parse_number<int64_t>(get(config, "boot.host_shutdown_timeout", "30")).value_or(0);
-  auto stop = [&, whom = instance_named(key)](int64_t seconds, bool force) -> outcome<void> {
-    if (!is_running_here(job.records(), key)) return {};
-    envelope request{change_to(whom.project, "stop", seconds, force).body, job.head_in(whom.project)};
-    return job.run(role::instances, letter_to_instance{whom, request}, on_cancel::finish);
-  };
-  return stop(timeout, false) ? outcome<void>{} : stop(-1, true);
+  if (!own_instance(job.records(), key)) return fail(fault::not_found, "Instance not found");
+  if (!is_running_here(job.records(), key)) return {};
+  const auto whom = instance_named(key);
+  const envelope request{stop_request(whom.project, temporary_stop).body, job.head_in(whom.project)};
+  const auto stopped = job.run(role::instances, letter_to_instance{whom, request}, on_cancel::finish);
+  return is_running_here(job.records(), key) ? stopped : outcome<void>{};
 }
 
 outcome<void> start_after_move(job_context& job, const std::string& key) {

@@ -9,6 +9,7 @@
 #include "actors/cluster/membership.hpp"
 #include "actors/cluster/placement.hpp"
 #include "actors/cluster/rebalancing.hpp"
+#include "actors/instances/plans/instance_plans.hpp"
 #include "actors/instances/plans/instance_relocation.hpp"
 #include "actors/instances/plans/migrating_disks.hpp"
 #include "actors/operations/helper_steps.hpp"
@@ -142,8 +143,8 @@ outcome<job_request> plan_job(services& with, caf::event_based_actor* self, cons
     return request.request.body.read([&](schema::RenameInstance::Reader post) -> outcome<job_request> {
       auto to = TRY(check_move(records, request, is, post));
       auto rest = other_changes(is, post);
-      auto it = std::make_unique<instance_data>(instance_data{with, self, head->project, request.name, is.getType()});
-      if (!rest.empty()) TRY(check_rename(*it, request.request, to.id));
+      const instance_facts stopped{{with, head->project, request.name, is.getType()}, self};
+      if (!rest.empty()) TRY(check_rename(stopped, request.request, to.id));
       auto move = changed(new_move(records, is, to.id, post.getLive()), [&](schema::InstanceMove::Builder m) {
         if (rest.empty()) return;
         m.setChanges(dump_json(rest));

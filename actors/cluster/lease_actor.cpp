@@ -21,6 +21,7 @@
 #include "backends/storage/shared_volumes.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/child.hpp"
 #include "runtime/process.hpp"
 
 #include <caf/event_based_actor.hpp>

@@ -104,7 +104,7 @@ constexpr config_key instance_rows[] = {
     {"boot.emulation", forms::boolean, "false", "Allow a VM of another architecture than the host's; QEMU emulates it",
      restricted(vm_lowlevel)},
     {"boot.host_shutdown_action", forms::text, "", "What to do at host shutdown", refused(of_incus)},
-    {"boot.host_shutdown_timeout", forms::whole, "30", "Seconds that the instance has to stop at host shutdown",
+    {"boot.host_shutdown_timeout", forms::whole, "30", "Seconds that the instance has to shut down when the server stops it",
      {.rule = lowlevel}},
     {"boot.machine_type", forms::line, "", "QEMU's machine type, such as pc-q35-7.2, or latest. If unset, that of the last start", restricted(vm_lowlevel)},
     {"boot.mode", forms::text, "", "Firmware. If unset, security.secureboot and security.csm decide",

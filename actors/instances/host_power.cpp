@@ -8,6 +8,7 @@
 #include "actors/instances/instance_waves.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/fiber_requests.hpp"
 #include "actors/messaging/pool_drivers.hpp"
 #include "actors/messaging/readiness.hpp"
 #include "actors/messaging/warnings.hpp"
@@ -17,6 +18,7 @@
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
+#include "messages/far_time.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/process.hpp"
 
@@ -26,7 +28,7 @@
 namespace troupe {
 namespace {
 
-constexpr std::chrono::seconds failed_start_pause{1}, note_patience{2}, autostart_pause{5};
+constexpr std::chrono::seconds failed_start_pause{1}, note_patience{2}, autostart_pause{5}, queued_stop_patience{1};
 constexpr int autostart_attempts = 3;
 
 /// Of table::meta: the instances that went down with the host and were to be started, each as its `boot_mark` of that
@@ -70,163 +72,43 @@ std::string marks_to_keep(const snapshot& records, const std::vector<wave>& wave
   return out;
 }
 
-struct host_power {
-  caf::event_based_actor* self;
-  services& with;
+to_instance instance_with(const std::string& id) {
+  const auto slash = id.find('/');
+  return {id.substr(0, slash), id.substr(slash + 1)};
+}
 
-  /// `then` comes in any case.
-  void change(const std::string& key, const char* action, int64_t timeout, bool force,
-              const std::function<void(const outcome<void>&)>& then) const {
-    auto slash = key.find('/');
-    to_instance whom{key.substr(0, slash), key.substr(slash + 1)};
-    auto spec = load<schema::InstanceSpec>(with.db.read(), table::instances, key);
-    bool saved = spec && std::string_view{action} == "start" && spec->read([](auto s) { return s.getStateful(); });
-    run_operation(self, with, role::instances,
-                  letter_to_instance{whom, change_to(whom.project, action, timeout, force, saved)},
-                  [key, then](const outcome<void>& done) {
-                    if (!done)
-                      log().warn("Instance {} did not start or stop with the host: {}", key, done.error().message);
-                    then(done);
-                  });
-  }
+int64_t last_boot_of(const snapshot& records, const std::string& id) {
+  return load<schema::InstanceStatus>(records, table::statuses, id).value_or(status_record{}).view()->getBootedAt();
+}
 
-  status_record status_of(const std::string& key) const {
-    return load<schema::InstanceStatus>(with.db.read(), table::statuses, key).value_or(status_record{});
-  }
-  int64_t booted_at(const std::string& key) const {
-    return status_of(key).read([](auto s) { return s.getBootedAt(); });
-  }
+// Not if somebody has started, deleted or moved the instance meanwhile. An evacuated member starts nothing.
+bool is_still_due(const snapshot& records, const std::string& id, int64_t last_boot) {
+  const auto member = find_member(records, own_member(records));
+  return last_boot_of(records, id) == last_boot && own_instance(records, id) && !(member && is_evacuated(*member));
+}
 
-  /// `then` runs after the last attempt.
-  void start(const std::string& key, const std::function<void()>& then, int attempt = 1) const {
-    if (runs_now(with.db.read(), key)) return then(); // after a boot, the status may still be that of the last one
-    auto ended = [host = *this, key, then, attempt](const outcome<void>& done) {
-      auto last_boot = host.booted_at(key); // an attempt that was undone may have booted it
-      if (done || runs_now(host.with.db.read(), key) || !host.is_still_due(key, last_boot)) return then();
-      if (!has_available_pools(host.with, key)) host.warn(key, done.error());
-      if (done.error().code == fault::unavailable) {
-        host.start_when_able(key, last_boot);
-        return then();
-      }
-      if (attempt < autostart_attempts) return host.retry(key, last_boot, then, attempt + 1);
-      host.warn(key, done.error());
-      host.when_link_appears(key, [host, key, last_boot] {
-        host.start_if_due(
-            key, last_boot, [] {}, autostart_attempts);
-      });
-      then();
-    };
-    change(key, "start", -1, false, ended);
-  }
+bool is_host_going_down(const snapshot& records) { return records.get(table::meta, gone_down_key).has_value(); }
 
-  // A network file system or a bridge of the host may come up a few seconds after the daemon.
-  void retry(const std::string& key, int64_t last_boot, const std::function<void()>& then, int attempt) const {
-    auto go_on = [host = *this, key, last_boot, then, attempt, done = std::make_shared<bool>()] {
-      if (!std::exchange(*done, true)) host.start_if_due(key, last_boot, then, attempt);
-    };
-    send_later(self, autostart_pause, resume{go_on});
-    when_link_appears(key, go_on);
-  }
+// A start needs the pools of its disks, and may need the cluster's majority or this member's lease.
+bool can_start_now(const services& services, const std::string& id) {
+  const auto cluster = services.cluster->now();
+  const bool has_cluster = cluster.self == 0 || (cluster.leader != 0 && !fence_of(services.dir).is_closed());
+  return has_cluster && has_available_pools(services, id);
+}
 
-  void start_if_due(const std::string& key, int64_t last_boot, const std::function<void()>& then, int attempt) const {
-    bool going_down = with.db.read().get(table::meta, gone_down_key).has_value();
-    going_down || !is_still_due(key, last_boot) ? then() : start(key, then, attempt);
-  }
+bool has_interface(const std::string& name) { return ::if_nametoindex(name.c_str()) != 0; }
 
-  // Runs `then` once, when a missing parent of one of the instance's NICs appears.
-  void when_link_appears(const std::string& key, const std::function<void()>& then) const {
-    auto records = with.db.read();
-    auto spec = own_instance(records, key);
-    if (!spec || !with.kernel) return;
-    host_watch::interest parents;
-    for (auto& nic : spec->read([&](auto s) { return nics_of(with_ports(records, expand(records, s))); }))
-      if (!nic.bridge.empty() && ::if_nametoindex(nic.bridge.c_str()) == 0) parents.links.push_back(nic.bridge);
-    if (parents.links.empty()) return;
-    auto watch = std::make_shared<host_watch::subscription>();
-    resume appeared{[watch, then] {
-      if (std::exchange(*watch, nullptr)) then();
-    }};
-    *watch = with.kernel->subscribe(parents, [actor = handle_of(self), appeared](auto&) { post(actor, appeared); });
-    if (std::ranges::any_of(parents.links, [](auto& name) { return ::if_nametoindex(name.c_str()) != 0; }))
-      send(self, self, appeared);
-  }
+std::vector<std::string> missing_parents_of(const snapshot& records, const std::string& id) {
+  std::vector<std::string> missing;
+  if (const auto spec = own_instance(records, id))
+    for (const auto& nic : nics_of(with_ports(records, expand(records, *spec->view()))))
+      if (!nic.bridge.empty() && !has_interface(nic.bridge)) missing.push_back(nic.bridge);
+  return missing;
+}
 
-  // Not if somebody has started, deleted or moved the instance meanwhile. An evacuated member starts nothing.
-  bool is_still_due(const std::string& key, int64_t last_boot) const {
-    if (booted_at(key) != last_boot) return false;
-    auto records = with.db.read();
-    auto member = find_member(records, own_member(records));
-    return own_instance(records, key) && !(member && is_evacuated(*member));
-  }
-
-  void warn(const std::string& key, const error& why) const {
-    auto slash = key.find('/');
-    raise_warning(with, warnings::autostart_failed, key.substr(0, slash), "/1.0/instances/" + key.substr(slash + 1),
-                  why.message);
-  }
-
-  // A start needs the pools of its disks, and may need the cluster's majority, or this member's lease. Not if it was
-  // started meanwhile, or another member has it by now.
-  void start_when_able(const std::string& key, int64_t last_boot) const {
-    auto is_due = [host = *this, key, last_boot] {
-      return host.booted_at(key) == last_boot && own_instance(host.with.db.read(), key);
-    };
-    auto is_decided = [host = *this, key, is_due] { return !is_due() || host.can_start(key); };
-    auto go_on = [host = *this, key, is_due] {
-      if (is_due()) host.start(key, [] {});
-    };
-    send_later(self, failed_start_pause,
-               resume{[=, host = *this] { when_ready(host.self, host.with, is_decided, go_on); }});
-  }
-
-  bool can_start(const std::string& key) const {
-    auto now = with.cluster->now();
-    return (now.self == 0 || (now.leader != 0 && !fence_of(with.dir).is_closed())) && has_available_pools(with, key);
-  }
-
-  void stop(const std::string& key, std::chrono::seconds timeout, std::function<void()> then) const {
-    auto end = [host = *this, key, then = std::move(then), over = std::make_shared<bool>()](bool stopped) {
-      if (std::exchange(*over, true)) return;
-      stopped ? then() : host.change(key, "stop", -1, true, [then](const outcome<void>&) { then(); });
-    };
-    change(key, "stop", timeout.count(), false, [end](const outcome<void>& done) { end(done.has_value()); });
-    // The stop may wait after a change that no majority is left to decide.
-    if (timeout.count() >= 0 && is_clustered(with.db.read()))
-      send_later(self, timeout + std::chrono::seconds{1}, resume{[end] { end(false); }});
-  }
-
-  // If the host does not come back, other members start these instances. Without a majority the host goes down all the
-  // same.
-  void tell_cluster(const std::string& running, std::function<void()> then) const {
-    auto me = own_member(with.db.read());
-    if (!find_lease(with.db.read(), me)) return then();
-    auto go_on = [then = std::move(then), over = std::make_shared<bool>()] {
-      if (!std::exchange(*over, true)) then();
-    };
-    commit(self, with, {{}, {{table::counters, shutdown_note(me), running}}},
-           [go_on](const outcome<void>&) { go_on(); });
-    send_later(self, note_patience, resume{go_on});
-  }
-};
-
-using one_change =
-    std::function<void(const std::string& key, std::chrono::seconds timeout, std::function<void()> then)>;
-
-void run_waves(caf::event_based_actor* self, const std::shared_ptr<std::vector<wave>>& waves, size_t at,
-               const one_change& change, const std::function<void()>& then) {
-  if (at == waves->size()) return then();
-  auto& now = (*waves)[at];
-  for (const auto& branch : now.branches)
-    run_waves(self, std::make_shared<std::vector<wave>>(branch), 0, change, [] {});
-  if (now.members.empty()) return run_waves(self, waves, at + 1, change, then);
-  auto left = std::make_shared<size_t>(now.members.size());
-  auto one_done = [self, waves, at, change, then, left] {
-    if (--*left > 0) return;
-    auto next = [self, waves, at, change, then] { run_waves(self, waves, at + 1, change, then); };
-    if ((*waves)[at].pause.count() == 0 || at + 1 == waves->size()) return next();
-    send_later(self, (*waves)[at].pause, resume{next});
-  };
-  for (auto& [key, timeout] : now.members) change(key, timeout, one_done);
+void warn_of_failed_autostart(const services& services, const std::string& id, const error& cause) {
+  const auto [project, name] = instance_with(id);
+  raise_warning(services, warnings::autostart_failed, project, "/1.0/instances/" + name, cause.message);
 }
 
 } // namespace
@@ -252,27 +134,136 @@ bool awaits_automatic_start(const snapshot& records, schema::InstanceSpec::Reade
   return !has_open_warning(records, own_location(records), warnings::autostart_failed, project_and_url);
 }
 
-void start_with_host(caf::event_based_actor* self, services& with, std::set<std::string> cut_off) {
-  auto records = with.db.read();
-  auto gone_down = records.get(table::meta, gone_down_key);
-  for (auto& key : words_of(gone_down.value_or(""))) cut_off.insert(key);
-  add_unstarted(cut_off, records);
-  auto waves = std::make_shared<std::vector<wave>>(waves_to_start(records, cut_off));
-  auto marks = marks_to_keep(records, *waves, cut_off);
-  if (gone_down || marks != records.get(table::meta, unstarted_key).value_or(""))
-    propose_quietly(self, with, {{}, {erase(table::meta, gone_down_key), {table::meta, unstarted_key, marks}}});
-  auto start = [host = host_power{self, with}](auto& key, auto, const auto& then) { host.start(key, then); };
-  run_waves(self, waves, 0, start, [] {});
+outcome<void> host_power::change_state(const std::string& id, const envelope<schema::ChangeInstanceState>& request) {
+  auto done =
+      run_operation_on_fiber(fibers_.self, services_, role::instances, letter_to_instance{instance_with(id), request});
+  if (!done) log().warn("Instance {} did not start or stop with the host: {}", id, done.error().message);
+  return done;
 }
 
-void stop_with_host(caf::event_based_actor* self, services& with, std::function<void()> then) {
-  auto waves = std::make_shared<std::vector<wave>>(waves_to_stop(with.db.read()));
-  auto list = joined(instances_in_waves(*waves), ",");
-  propose_quietly(self, with, {{}, {{table::meta, gone_down_key, list}}});
-  host_power host{self, with};
-  host.tell_cluster(list, [host, waves, then = std::move(then)] {
-    run_waves(host.self, waves, 0, std::bind_front(&host_power::stop, host), then);
+void host_power::run_waves(const std::vector<wave>& waves, const wave_action& action) {
+  for (const auto& current : waves) {
+    for (const auto& branch : current.branches) fibers_.run([this, branch, action] { run_waves(branch, action); });
+
+    size_t unfinished = current.members.size();
+    const auto wake = fiber::current()->waker();
+    for (const auto& [id, timeout] : current.members)
+      fibers_.run([&] {
+        action(id, timeout);
+        if (--unfinished == 0) wake();
+      });
+    fiber::current()->wait_until([&] { return unfinished == 0; });
+    if (!current.members.empty() && &current != &waves.back()) pause_for(current.pause);
+  }
+}
+
+// ---- the start
+
+void host_power::start_instances(std::set<std::string> cut_off) {
+  const auto records = services_.db.read();
+  const auto gone_down = records.get(table::meta, gone_down_key);
+  for (const auto& id : words_of(gone_down.value_or(""))) cut_off.insert(id);
+  add_unstarted(cut_off, records);
+  auto waves = waves_to_start(records, cut_off);
+
+  const auto marks = marks_to_keep(records, waves, cut_off);
+  if (gone_down || marks != records.get(table::meta, unstarted_key).value_or(""))
+    propose_quietly(fibers_.self, services_,
+                    {.writes = {erase(table::meta, gone_down_key), {table::meta, unstarted_key, marks}}});
+  fibers_.start([this, waves = std::move(waves)] {
+    run_waves(waves,
+              [this](const std::string& id, std::chrono::seconds) { start_with_retries(id, autostart_attempts); });
   });
+}
+
+/// Returns when the next wave may begin. A wait without a limit goes on in the background.
+void host_power::start_with_retries(const std::string& id, int attempts) {
+  while (!runs_now(services_.db.read(), id)) { // after a boot, the status may still be that of the last one
+    const auto spec = load<schema::InstanceSpec>(services_.db.read(), table::instances, id);
+    const auto started =
+        change_state(id, change_to(instance_with(id).project, "start", spec && spec->view()->getStateful()));
+    const auto last_boot = last_boot_of(services_.db.read(), id); // an attempt that was undone may have booted it
+    if (started || runs_now(services_.db.read(), id) || !is_still_due(services_.db.read(), id, last_boot)) return;
+
+    const bool must_wait = started.error().code == fault::unavailable;
+    const bool gives_up = !must_wait && --attempts == 0;
+    if (gives_up || !has_available_pools(services_, id)) warn_of_failed_autostart(services_, id, started.error());
+    if (must_wait) return fibers_.start_after(failed_start_pause, [=, this] { start_when_possible(id, last_boot); });
+    if (gives_up) return fibers_.run([=, this] { start_when_parent_appears(id, last_boot); });
+
+    // A network file system or a bridge of the host may come up a few seconds after the daemon.
+    await_missing_parent(id, autostart_pause);
+    if (is_host_going_down(services_.db.read()) || !is_still_due(services_.db.read(), id, last_boot)) return;
+  }
+}
+
+void host_power::start_when_possible(const std::string& id, int64_t last_boot) {
+  const auto is_due = [&] {
+    const auto records = services_.db.read();
+    return last_boot_of(records, id) == last_boot && own_instance(records, id) && !is_host_going_down(records);
+  };
+  services_.ready->wait_until([&] { return !is_due() || can_start_now(services_, id); });
+  if (is_due()) start_with_retries(id, autostart_attempts);
+}
+
+void host_power::start_when_parent_appears(const std::string& id, int64_t last_boot) {
+  if (!await_missing_parent(id, std::nullopt)) return;
+  if (!is_host_going_down(services_.db.read()) && is_still_due(services_.db.read(), id, last_boot))
+    start_with_retries(id, 1);
+}
+
+/// Waits until a parent interface of one of the instance's NICs appears, and returns whether that has happened. If none
+/// is missing, it only waits for the timeout, if there is one.
+bool host_power::await_missing_parent(const std::string& id, std::optional<std::chrono::nanoseconds> timeout) {
+  const auto missing = missing_parents_of(services_.db.read(), id);
+  if (missing.empty() || services_.kernel == nullptr) {
+    if (timeout) pause_for(*timeout);
+    return false;
+  }
+  const auto appeared = std::make_shared<completion>();
+  const auto watch = services_.kernel->subscribe({.links = missing}, [appeared](const auto&) { appeared->complete(); });
+  return std::ranges::any_of(missing, has_interface) || appeared->wait(timeout);
+}
+
+// ---- the shutdown
+
+void host_power::stop_instances(std::function<void()> then) {
+  fibers_.run([this, then = std::move(then)] {
+    const auto waves = waves_to_stop(services_.db.read());
+    announce_shutdown(joined(instances_in_waves(waves), ","));
+    run_waves(waves, std::bind_front(&host_power::stop, this));
+    then();
+  });
+}
+
+// If the host does not come back, other members start these instances. Without a majority, it goes down all the same.
+void host_power::announce_shutdown(const std::string& running) {
+  propose_quietly(fibers_.self, services_, {.writes = {{table::meta, gone_down_key, running}}});
+  const auto member = own_member(services_.db.read());
+  if (!find_lease(services_.db.read(), member)) return;
+  finishes_within(fibers_.self, note_patience, [&] {
+    const auto noted =
+        await_commit(fibers_.self, services_, {.writes = {{table::counters, shutdown_note(member), running}}});
+    if (!noted) log().warn("The cluster does not know of this shutdown: {}", noted.error().message);
+  });
+}
+
+void host_power::stop(const std::string& id, std::chrono::seconds timeout) {
+  const auto project = instance_with(id).project;
+  auto options = temporary_stop;
+  options.timeout_s = timeout.count();
+
+  // In a cluster, the stop may be queued behind a change that no majority is left to decide.
+  std::optional<std::chrono::nanoseconds> patience;
+  if (timeout.count() >= 0 && is_clustered(services_.db.read()))
+    patience = bounded_wait(timeout.count()) + queued_stop_patience;
+  bool has_stopped = false;
+  finishes_within(fibers_.self, patience,
+                  [&] { has_stopped = change_state(id, stop_request(project, options)).has_value(); });
+  if (has_stopped) return;
+
+  options.force = true;
+  static_cast<void>(change_state(id, stop_request(project, options)));
 }
 
 } // namespace troupe

@@ -1,6 +1,7 @@
 #pragma once
 
-#include "actors/messaging/services.hpp"
+#include "actors/instances/instance_waves.hpp"
+#include "actors/messaging/actor_fibers.hpp"
 
 #include <set>
 
@@ -17,10 +18,31 @@ bool has_available_pools(const services& with, const std::string& key);
 /// Whether a stopped instance only waits for its automatic start: after a boot of the host, or for the member's lease.
 bool awaits_automatic_start(const snapshot& records, schema::InstanceSpec::Reader spec);
 
-/// `cut_off`: those that ran when the host went down without a word. A start is tried three times, then a warning is
-/// raised; the next daemon tries again.
-void start_with_host(caf::event_based_actor* self, services& with, std::set<std::string> cut_off);
-/// `then` runs when all are down. They are started again by the next daemon.
-void stop_with_host(caf::event_based_actor* self, services& with, std::function<void()> then);
+class host_power {
+public:
+  host_power(caf::event_based_actor* actor, troupe::services& services) : services_{services}, fibers_{actor} {}
+
+  /// Starts the instances in the background. `cut_off`: those that ran when the host lost power or crashed. A start is
+  /// tried three times, and then raises a warning. The next daemon tries again.
+  void start_instances(std::set<std::string> cut_off);
+  /// Calls `then` when all instances are down. The next daemon starts them again.
+  void stop_instances(std::function<void()> then);
+
+private:
+  using wave_action = std::function<void(const std::string& id, std::chrono::seconds timeout)>;
+
+  // These run on fibers.
+  void run_waves(const std::vector<wave>& waves, const wave_action& action);
+  void start_with_retries(const std::string& id, int attempts);
+  void start_when_possible(const std::string& id, int64_t last_boot);
+  void start_when_parent_appears(const std::string& id, int64_t last_boot);
+  bool await_missing_parent(const std::string& id, std::optional<std::chrono::nanoseconds> timeout);
+  void stop(const std::string& id, std::chrono::seconds timeout);
+  void announce_shutdown(const std::string& running);
+  outcome<void> change_state(const std::string& id, const envelope<schema::ChangeInstanceState>& request);
+
+  troupe::services& services_;
+  actor_fibers fibers_;
+};
 
 } // namespace troupe

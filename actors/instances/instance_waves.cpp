@@ -2,6 +2,7 @@
 
 #include "actors/config/config_keys.hpp"
 #include "actors/instances/instance_status.hpp"
+#include "actors/instances/stop_grace.hpp"
 #include "actors/records/boot_order.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"
@@ -14,8 +15,6 @@
 
 namespace troupe {
 namespace {
-
-constexpr int64_t stop_seconds = 30; // boot.host_shutdown_timeout that is not set
 
 int64_t number(const config_map& config, std::string_view key, int64_t fallback) {
   auto value = get(config, key);
@@ -77,8 +76,7 @@ std::vector<wave> waves_to_stop(const snapshot& records) {
   boot_order order{records};
   each_instance(records, [&](const std::string& key, const config_map& config) {
     if (is_stopped(records, key)) return;
-    found.push_back(
-        {key, number(config, "boot.stop.priority", 0), number(config, "boot.host_shutdown_timeout", stop_seconds)});
+    found.push_back({key, number(config, "boot.stop.priority", 0), shutdown_timeout_s(config)});
     order.add(project_in_key(key), found.back().priority);
   });
   grouped<boot_order::place> all;

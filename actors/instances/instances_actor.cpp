@@ -7,6 +7,7 @@
 #include "actors/instances/host_power.hpp"
 #include "actors/instances/instance_waves.hpp"
 #include "actors/instances/lxcfs.hpp"
+#include "actors/instances/move_guard.hpp"
 #include "actors/instances/plans/instance_backup.hpp"
 #include "actors/instances/plans/instance_import.hpp"
 #include "actors/instances/plans/instance_relocation.hpp"
@@ -27,7 +28,6 @@
 #include "actors/records/names.hpp"
 #include "actors/records/refresh_guard.hpp"
 #include "actors/storage/writable_disks.hpp"
-#include "backends/instance/machine_states.hpp"
 #include "messages/api_errors.hpp"
 #include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
@@ -52,6 +52,7 @@ struct instances_data {
   project_claims claims;
   std::set<std::string> cut_off; // that ran when the host went down without a word
   std::unique_ptr<host_events> host;
+  std::unique_ptr<host_power> power = std::make_unique<host_power>(self, with);
 };
 using instances_ptr = std::shared_ptr<instances_data>;
 
@@ -67,13 +68,13 @@ caf::actor activate(const instances_ptr& all, const std::string& project, const 
   auto key = in_project(project, name);
   if (auto child = all->active.find(key)) return child;
   auto start = [&with = all->with, project, name](caf::event_based_actor* actor) {
-    return instance(actor, with, project, name);
+    return instance_actor(actor, with, project, name);
   };
   return all->active.start(key, start);
 }
 
 // Running instances must be watched from the start; stopped ones wait in the database.
-void adopt_running(const instances_ptr& all) {
+void activate_unless_stopped(const instances_ptr& all) {
   auto records = all->with.db.read();
   records.scan(table::statuses, "", [&](std::string_view key, std::string_view bytes) {
     auto state = status_record::from_bytes(bytes).read([](auto s) { return s.getState(); });
@@ -314,7 +315,7 @@ void forget(const instances_ptr& all, const step_act& step, std::function<void()
   all->active.stop(in_project(project, name));
   // Completed late, it may meet an instance that was made anew under that name: what else there is is that one's.
   if (own_instance(all->with.db.read(), in_project(project, name))) {
-    adopt_running(all);
+    activate_unless_stopped(all);
     return then();
   }
   auto key = instance_key(project, name);
@@ -389,8 +390,9 @@ outcome<std::shared_ptr<saga>> plan_guarded_import(const services& with, const i
 
 caf::behavior instances(caf::event_based_actor* self, services& with) {
   auto all = std::make_shared<instances_data>(instances_data{with, self, {self, with, "instance"}});
+  self->attach_functor([all] { all->power.reset(); });
   all->cut_off = cut_off(with.db.read());
-  adopt_running(all);
+  activate_unless_stopped(all);
   reserve_unfinished(all);
   if (auto expired = expired_move_guards(with.db.read()); !expired.writes.empty()) propose_quietly(self, with, expired);
   release_unused_ceph_disks(self, with);
@@ -401,7 +403,7 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
     log().warn("{}", events.error().message);
   all->active.supervise([all](const std::string& key, bool failed) {
     release_claims_of(all, key);
-    if (failed) adopt_running(all);
+    if (failed) activate_unless_stopped(all);
   });
   return handlers{
       [all](const envelope<schema::CreateInstance>& request) { return create_with_volumes(all, request); },
@@ -433,12 +435,9 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
           forget_expected(all, {step.operation(), internal_header(), step.step()}, promise);
         });
       },
-      [all](const step_interrupt& step) { // only that of "instance.mirror" comes here
-        auto stop = [&driver = all->with.machines, key = instance_key(step.arg("project"), step.arg("name"))] {
-          if (auto* states = machine_states::of(driver)) states->stop_mirror(key, false);
-          return outcome<void>{};
-        };
-        on_blocking_thread(all->self, all->with, stop, [](const outcome<void>&) {});
+      [all](const step_interrupt& step) {
+        if (const auto child = all->active.find(in_project(step.arg("project"), step.arg("name"))))
+          send(all->self, child, step);
       },
       [all](const operation_ended& over) { end_creation(all, over.id(), over->getSucceeded()); },
       [all](const host_changed&) {
@@ -451,10 +450,10 @@ caf::behavior instances(caf::event_based_actor* self, services& with) {
         if (auto child = all->active.find(id_of_arriving_or_recorded(all, event->getKey())))
           send(all->self, child, event);
       },
-      [all](start_waves) { start_with_host(all->self, all->with, all->cut_off); },
+      [all](start_waves) { all->power->start_instances(all->cut_off); },
       [all](stop_waves) -> answers<void> {
         auto promise = promise_of(all->self);
-        stop_with_host(all->self, all->with, [promise] { promise.deliver(); });
+        all->power->stop_instances([promise] { promise.deliver(); });
         return promise;
       },
       [all](const claim_use& wanted) { return grant(all, wanted); },

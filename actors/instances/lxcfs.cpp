@@ -1,11 +1,6 @@
 #include "actors/instances/lxcfs.hpp"
 
-#include "actors/instances/inside.hpp"
-#include "actors/instances/instance_adapt.hpp"
 #include "actors/messaging/warnings.hpp"
-#include "backends/instance/lxcfs_follower.hpp"
-
-#include <caf/event_based_actor.hpp>
 
 namespace troupe {
 
@@ -21,18 +16,6 @@ std::function<void(const std::string&)> tell_of_lxcfs(services& with) {
     }
     post(with.find(role::instances), lxcfs_changed{});
   };
-}
-
-void renew_lxcfs(const instance_ptr& me) {
-  auto* follower = lxcfs_follower::of(me->driver());
-  auto who = live_instance_of(*me);
-  if (follower == nullptr || who.leader == 0) return;
-  inside_instance(
-      me->self, me->with, me->key(), [follower, who] { return follower->renew_lxcfs(who); },
-      [me](const outcome<void>& done) {
-        if (!done && done.error().code != fault::wrong_state)
-          log().error("Instance {}: {}", me->id(), done.error().message);
-      });
 }
 
 } // namespace troupe

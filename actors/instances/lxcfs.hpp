@@ -1,6 +1,7 @@
 #pragma once
 
-#include "actors/instances/instance.hpp"
+#include "actors/messaging/command.hpp"
+#include "actors/messaging/services.hpp"
 
 #include <functional>
 #include <string>
@@ -12,8 +13,5 @@ using lxcfs_changed = command<mail::LxcfsChanged>;
 
 /// For the driver of containers: tells the administrator and the instances.
 std::function<void(const std::string& problem)> tell_of_lxcfs(services& with);
-
-/// Has a running instance see the lxcfs that there is now.
-void renew_lxcfs(const instance_ptr& me);
 
 } // namespace troupe

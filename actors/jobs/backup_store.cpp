@@ -1,6 +1,6 @@
 #include "actors/archives/repository_step.hpp"
 #include "actors/config/volume_content.hpp"
-#include "actors/instances/instance_saved_state.hpp"
+#include "actors/instances/plans/saved_state.hpp"
 #include "actors/jobs/backups.hpp"
 #include "actors/operations/saga_pins.hpp"
 #include "actors/records/location.hpp"

@@ -186,7 +186,7 @@ outcome<void> delete_test_copies(job_run& run, const std::string& beginning) {
     auto ask_instance = [&](auto request) {
       return run.context.run(role::instances, letter_to_instance{copy, request}, on_cancel::finish);
     };
-    static_cast<void>(ask_instance(change_to(copy.project, "stop", -1, true))); // it may not run
+    static_cast<void>(ask_instance(stop_request(copy.project, forced_stop))); // it may not run
     TRY(ask_instance(delete_instance{run.head_in(copy.project)}));
   }
   return {};

@@ -37,8 +37,10 @@ saga_step decode(mail::Step::Reader from) { return {text(from.getKind()), to_map
 
 saga_step typed_step(std::string kind, capnp::DynamicStruct::Reader arguments) {
   saga_step out{std::move(kind), {}};
-  for (auto& plan : json_detail::plan_of(arguments.getSchema()))
-    out.args.emplace(plan.name, text(arguments.get(plan.field).as<capnp::Text>()));
+  for (auto& plan : json_detail::plan_of(arguments.getSchema())) {
+    auto value = text(arguments.get(plan.field).as<capnp::Text>());
+    if (!value.empty() || !plan.omit_empty) out.args.emplace(plan.name, std::move(value));
+  }
   return out;
 }
 

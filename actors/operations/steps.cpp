@@ -1,5 +1,6 @@
 #include "actors/operations/saga.hpp"
 
+#include "messages/instance_steps.capnp.h"
 #include "messages/job.capnp.h"
 #include "messages/pool_change.capnp.h"
 #include "messages/resource_kinds.hpp"
@@ -46,14 +47,16 @@ constexpr step_kind rows[] = {
     {"image.unload", role::pools}, // unpacked volumes of an image (after the commit)
     {"instance.expect", role::instances, "stop expecting the instance"}, // one that runs comes from another server
     {"instance.find", role::instances}, // whether one whose record was lost runs; nothing to undo
-    {"instance.boot", role::instances, "kill the instance"},
-    {"instance.halt", role::instances}, // down, gracefully or not; nothing to undo
-    {"instance.freeze", role::instances, "unfreeze the instance"},
-    {"instance.thaw", role::instances, "freeze the instance"},
-    {"instance.save", role::instances, "resume the instance and discard its saved state"},
-    {"instance.wake", role::instances}, // it goes on from a saved state (after the commit)
-    {"instance.hold", role::instances, "let the instance write to its disks"},
-    {"instance.release", role::instances}, // it may write to its disks again; nothing to undo
+    {"instance.boot", role::instances, "kill the instance", false, capnp::typeId<mail::BootStep>()},
+    {"instance.halt", role::instances, "", cuts, capnp::typeId<mail::HaltStep>()}, // an undo does not start it again
+    {"instance.freeze", role::instances, "unfreeze the instance", false, capnp::typeId<mail::InstanceStep>()},
+    {"instance.thaw", role::instances, "freeze the instance", false, capnp::typeId<mail::InstanceStep>()},
+    {"instance.save", role::instances, "resume the instance and discard its saved state", false,
+     capnp::typeId<mail::InstanceStep>()},
+    // It goes on from a saved state (after the commit).
+    {"instance.wake", role::instances, "", false, capnp::typeId<mail::WakeStep>()},
+    {"instance.hold", role::instances, "let the instance write to its disks", false, capnp::typeId<mail::HoldStep>()},
+    {"instance.release", role::instances, "", false, capnp::typeId<mail::HoldStep>()}, // nothing to undo
     {"instance.mirror", role::instances, "stop copying the disk, and resume the VM", cuts,
      capnp::typeId<mail::PoolChangeStep>()},
     {"instance.switch", role::instances, "", false,
@@ -63,15 +66,17 @@ constexpr step_kind rows[] = {
     {"instance.serve", role::doors, "", cuts,
      capnp::typeId<mail::AcquireVolume>()}, // migrations read this copy, and those of the custom volumes
     {"instance.depart", role::moves,
-     "keep the instance on this member, unless the target has received it"},           // to another member
-    {"instance.close", role::instances, "allow access to the instance's files again"}, // before it departs
-    {"instance.reach", role::lease}, // whether this member can take it over from a lost one; nothing to undo
-    {"instance.take", role::lease},  // its volumes become this member's (after the commit)
+     "keep the instance on this member, unless the target has received it"}, // to another member
+    {"instance.close", role::instances, "allow access to the instance's files again", false,
+     capnp::typeId<mail::InstanceStep>()}, // before it departs
+    {"instance.reach", role::lease},       // whether this member can take it over from a lost one; nothing to undo
+    {"instance.take", role::lease},        // its volumes become this member's (after the commit)
     {"instance.replaced", role::lease, "", false,
      capnp::typeId<mail::ReplacedStep>()}, // a takeover need not replace its volume any more (after the commit)
     {"instance.settle", role::doors},      // replaced snapshots' volumes go, the sender is told (after the commit)
-    {"instance.follow", role::instances},  // it gets what its profiles say now (after the commit)
-    {"instance.forget", role::instances},  // logs and leases (after the commit)
+    // It gets what its profiles say now (after the commit).
+    {"instance.follow", role::instances, "", false, capnp::typeId<mail::FollowStep>()},
+    {"instance.forget", role::instances}, // logs and leases (after the commit)
     {"backup.pack", role::archives, "remove the backup file", cuts},
     {"backup.unpack", role::archives, "", cuts}, // into volumes that the saga has made
     {"backup.forget", role::archives},           // remove the file (after the commit)

@@ -20,6 +20,7 @@ enum class trigger : uint8_t {
   frozen,
   thaw,
   thawed,
+  resumed,
   failed,
   still_running,
   undo_failed
@@ -37,17 +38,17 @@ inline constexpr instance_transition instance_transitions[] = {
     {instance_state::ERROR, trigger::start, instance_state::STARTING},
     {instance_state::STARTING, trigger::started, instance_state::RUNNING},
     {instance_state::STARTING, trigger::failed, instance_state::STOPPED},
-    {instance_state::STARTING, trigger::exited, instance_state::STOPPED},
     {instance_state::RUNNING, trigger::stop, instance_state::STOPPING},
     {instance_state::RUNNING, trigger::force_stop, instance_state::STOPPING},
     {instance_state::RUNNING, trigger::exited, instance_state::STOPPED},
     {instance_state::RUNNING, trigger::freeze, instance_state::FREEZING},
-    {instance_state::RUNNING, trigger::started, instance_state::RUNNING}, // rebooted from inside
-    {instance_state::RUNNING, trigger::frozen, instance_state::FROZEN},   // QEMU has stopped it
+    {instance_state::RUNNING, trigger::frozen, instance_state::FROZEN}, // QEMU has stopped it
     {instance_state::FREEZING, trigger::frozen, instance_state::FROZEN},
     {instance_state::FREEZING, trigger::failed, instance_state::RUNNING},
+    {instance_state::FREEZING, trigger::resumed, instance_state::RUNNING},
     {instance_state::FREEZING, trigger::exited, instance_state::STOPPED},
     {instance_state::FROZEN, trigger::thaw, instance_state::THAWING},
+    {instance_state::FROZEN, trigger::resumed, instance_state::RUNNING}, // after a copy or a saved state
     {instance_state::FROZEN, trigger::stop, instance_state::STOPPING},
     {instance_state::FROZEN, trigger::force_stop, instance_state::STOPPING},
     {instance_state::FROZEN, trigger::exited, instance_state::STOPPED},
@@ -56,17 +57,18 @@ inline constexpr instance_transition instance_transitions[] = {
     {instance_state::THAWING, trigger::exited, instance_state::STOPPED},
     {instance_state::STOPPING, trigger::force_stop, instance_state::STOPPING},
     {instance_state::STOPPING, trigger::exited, instance_state::STOPPED},
-    {instance_state::STOPPING, trigger::still_running, instance_state::RUNNING}, // it did not stop in time
-    {instance_state::STOPPING, trigger::started, instance_state::RUNNING},       // it rebooted instead
+    {instance_state::STOPPING, trigger::still_running, instance_state::RUNNING}, // the stop was given up
     // What a step did could not be undone: nobody knows what runs.
     {instance_state::STOPPED, trigger::undo_failed, instance_state::ERROR},
-    {instance_state::STARTING, trigger::undo_failed, instance_state::ERROR},
     {instance_state::RUNNING, trigger::undo_failed, instance_state::ERROR},
     {instance_state::STOPPING, trigger::undo_failed, instance_state::ERROR},
     {instance_state::FREEZING, trigger::undo_failed, instance_state::ERROR},
     {instance_state::FROZEN, trigger::undo_failed, instance_state::ERROR},
     {instance_state::THAWING, trigger::undo_failed, instance_state::ERROR},
-    {instance_state::ERROR, trigger::exited, instance_state::STOPPED}, // a later try could undo it
+    // A later attempt has undone it.
+    {instance_state::ERROR, trigger::exited, instance_state::STOPPED},
+    {instance_state::ERROR, trigger::resumed, instance_state::RUNNING},
+    {instance_state::ERROR, trigger::frozen, instance_state::FROZEN},
 };
 
 constexpr std::optional<instance_state> next(instance_state from, trigger on) {

@@ -1,7 +1,7 @@
 #pragma once
 
-#include "actors/messaging/services.hpp"
 #include "actors/messaging/actor_fibers.hpp"
+#include "actors/messaging/services.hpp"
 #include "gateway/http/http_server.hpp"
 
 #include <nlohmann/json.hpp>

@@ -45,14 +45,12 @@ outcome<void> lift_protection(const api_session& session, const resource_ref& of
   return send_for_effect(session, of.request("PATCH", {{"config", {{protection, "false"}}}}));
 }
 
-// An instance that does not shut down in time is killed. Without an answer, its shutdown may still be running.
+// An instance that does not shut down in time is killed.
 outcome<void> stop_instance(const api_session& session, const resource_ref& of, const nlohmann::json& live,
                             bool force) {
-  if (!force) {
-    auto done = send_for_effect(session, clean_stop_request(of, live));
-    if (done || done.error().code == fault::unavailable) return done;
-  }
-  return send_for_effect(session, power_request(of, "stop", true));
+  auto request = force ? power_request(of, "stop", true) : clean_stop_request(of, live);
+  request.body["kill_on_timeout"] = true;
+  return send_for_effect(session, request);
 }
 
 bool has_data_outside(const nlohmann::json& instance) {

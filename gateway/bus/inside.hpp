@@ -1,7 +1,7 @@
 #pragma once
 
 #include "actors/instances/host/volume_files.hpp"
-#include "actors/instances/instance_files.hpp"
+#include "actors/instances/instance.hpp"
 #include "actors/records/records.hpp"
 #include "gateway/bus/ask.hpp"
 #include "runtime/keyed_work.hpp"

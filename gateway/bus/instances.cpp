@@ -1,4 +1,5 @@
 #include "actors/instances/instances.hpp"
+#include "actors/instances/instance_status.hpp"
 
 #include "actors/cluster/application_update.hpp"
 #include "actors/cluster/member_work.hpp"
@@ -32,7 +33,7 @@ void fill_instance(bus::InstanceView::Builder out, const snapshot& records, sche
     out.setStatusCode(words.code);
     out.setLastUsedAt(status.getLastUsedAt());
     if (status.hasStartError()) out.setStartError(status.getStartError());
-    out.setConditions(status.getConditions());
+    out.setConditions(*shown_conditions(status).view());
   });
   auto effective = expand(records, spec);
   fill(out.initExpandedConfig(static_cast<unsigned>(effective.config.size())), effective.config);

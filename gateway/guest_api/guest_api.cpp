@@ -9,6 +9,7 @@
 #include "gateway/views/image_export.hpp"
 #include "messages/json_read.hpp"
 #include "messages/json_text.hpp"
+#include "runtime/loop.hpp"
 
 #include <algorithm>
 #include <fcntl.h>

@@ -54,8 +54,7 @@ instance_state state_of_source(const snapshot& records, const outgoing& what) {
 }
 
 /// Runs the operation to its end. Blocks.
-outcome<void> change_state(services& with, const outgoing& what, const char* action, bool force = false) {
-  auto request = change_to(what.project, action, -1, force);
+outcome<void> change_state(services& with, const outgoing& what, const envelope<schema::ChangeInstanceState>& request) {
   return run_operation_and_wait(with, role::instances, letter_to_instance{{what.project, what.name}, request});
 }
 
@@ -70,26 +69,17 @@ outcome<void> tell_source(services& with, const outgoing& what,
 
 /// Without an operation, which would wait for other operations of the instance, such as its departure. Blocks.
 outcome<void> run_one_step(services& with, const saga_step& step) {
-  step_act act{make_uuid_v7(), change_to(std::string{get(step.args, "project")}, "stop").head, step};
+  step_act act{make_uuid_v7(), std::make_shared<header>(header{.project = std::string{get(step.args, "project")}}),
+               step};
   auto more =
       decode(TRY(read_answer<step_done>(ask_and_wait(with.system, with.find(role::instances), act)))->getMore());
   if (more.writes.empty() && more.events.empty()) return {};
   return commit_and_wait(with, more);
 }
 
-outcome<void> halt_for_departure(services& with, const outgoing& what, int64_t timeout, bool force) {
-  config_map args{{"project", what.project},
-                  {"name", what.name},
-                  {"action", "stop"},
-                  {"departs", "true"},
-                  {"timeout", std::to_string(timeout)},
-                  {"force", force ? "true" : "false"}};
-  return run_one_step(with, {"instance.halt", args});
-}
-
 /// It may have ended already: by a signal, or because its move between members has stopped it.
 outcome<void> stop_migrated_vm(services& with, const outgoing& what) {
-  auto done = change_state(with, what, "stop", true);
+  auto done = change_state(with, what, stop_request(what.project, forced_stop));
   if (!done) ask_and_wait(with.system, with.find(role::store), settle_store{});
   return state_of_source(with.db.read(), what) == instance_state::STOPPED ? outcome<void>{} : done;
 }
@@ -104,7 +94,7 @@ void release_after_stop(storage_driver& driver, const volume_id& volume) {
 /// Ends the paused VM here, and confirms that to the target. Without the confirmation, it stays paused there.
 outcome<void> hand_over_vm(services& with, transfer_link& to, const outgoing& what, const handover_terms& terms) {
   bool confirms_early = terms.awaits_stop && !what.departs;
-  saga_step abandon{"instance.halt", {{"project", what.project}, {"name", what.name}, {"action", "abandon"}}};
+  const auto abandon = halt_step({what.project, what.name}, forced_stop, "abandon");
   auto ended = what.departs ? outcome<void>{} : run_one_step(with, abandon);
   if (ended && !confirms_early) ended = stop_migrated_vm(with, what);
   for (const auto& [driver, volume] : terms.shared)
@@ -115,26 +105,17 @@ outcome<void> hand_over_vm(services& with, transfer_link& to, const outgoing& wh
 
 /// Resumes the VM ahead of the saga's own step, which reports a failure, and waits until its source has stopped.
 void resume_and_await_source(services& with, const step_act& act, transfer_link& source) {
-  saga_step wake{"instance.wake",
-                 {{"project", std::string{act.arg("project")}}, {"name", std::string{act.arg("name")}}}};
+  const auto wake = wake_step({std::string{act.arg("project")}, std::string{act.arg("name")}});
   if (run_one_step(with, wake)) static_cast<void>(source.control().receive(end_time));
 }
 
-/// Asks the container to shut down, and kills it after boot.host_shutdown_timeout.
+/// Asks the container to shut down, and kills it after its grace period.
 outcome<void> stop_container(services& with, const outgoing& what) {
-  auto spec = load<schema::InstanceSpec>(with.db.read(), table::instances, in_project(what.project, what.name));
-  if (!spec) return fail(fault::not_found, "Instance not found");
-  auto config = spec->read([&](auto s) { return expand(with.db.read(), s).config; });
-  auto timeout = parse_number<int64_t>(get(config, "boot.host_shutdown_timeout", "30")).value_or(0);
-  outcome<void> done;
-  for (bool force : {false, true}) {
-    if (state_of_source(with.db.read(), what) == instance_state::STOPPED) return {};
-    auto request = letter_to_instance{{what.project, what.name}, change_to(what.project, "stop", timeout, force)};
-    done = what.departs ? halt_for_departure(with, what, timeout, force)
-                        : run_operation_and_wait(with, role::instances, request);
-    if (done) break;
-  }
-  return done;
+  const auto has_stopped = [&] { return state_of_source(with.db.read(), what) == instance_state::STOPPED; };
+  if (has_stopped()) return {};
+  const auto stopped = what.departs ? run_one_step(with, departure_halt_step({what.project, what.name}))
+                                    : change_state(with, what, stop_request(what.project, graceful_stop));
+  return has_stopped() ? outcome<void>{} : stopped;
 }
 
 // No instance starts with a volume that was at rest.
@@ -329,7 +310,9 @@ outcome<void> transfers::send_pinned(const std::string& operation, transfer_link
   auto sent = send_instance(to, what, rsync_, with_.io, report);
   if (sent) reporter->show_downtime();
   // A move between members starts it itself, wherever it is.
-  if (auto again = stopped && !sent && !what.departs ? change_state(with_, what, "start") : outcome<void>{}; !again)
+  if (auto again = stopped && !sent && !what.departs ? change_state(with_, what, change_to(what.project, "start"))
+                                                     : outcome<void>{};
+      !again)
     sent =
         fail(sent.error().code, sent.error().message + "; the instance did not start again: " + again.error().message);
   if (guarded)

@@ -1,5 +1,5 @@
 #include "actors/config/volume_content.hpp"
-#include "actors/instances/instance_saved_state.hpp"
+#include "actors/instances/plans/saved_state.hpp"
 #include "actors/operations/saga_pins.hpp"
 #include "actors/records/expander.hpp"
 #include "actors/records/location.hpp"

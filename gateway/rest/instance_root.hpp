@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance_files.hpp"
+#include "actors/instances/instance.hpp"
 #include "gateway/rest/request.hpp"
 
 #include <functional>

@@ -1,6 +1,7 @@
 #include "gateway/views/instance_view.hpp"
 
 #include "actors/instances/host/machine_links.hpp"
+#include "actors/instances/instance_status.hpp"
 #include "actors/records/instance_lifecycle.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/lifecycle_event.hpp"
@@ -168,7 +169,7 @@ message<schema::InstanceState> measure_state(services& with, expander& expand, s
     auto shown = status.read([](auto s) { return shown_status(s); });
     out.setStatus(std::string{shown.word});
     out.setStatusCode(shown.code);
-    status.read([&](auto s) { out.setConditions(s.getConditions()); });
+    out.setConditions(*shown_conditions(*status.view()).view());
     if (!expand.members().is_here(view(spec.getLocation()))) return;
     fill_root_usage(out, with, expand, spec);
     if (leader <= 0) return;

@@ -1,6 +1,7 @@
 #include "gateway/views/instance_writer.hpp"
 
 #include "actors/config/volatile_keys.hpp"
+#include "actors/instances/instance_status.hpp"
 #include "gateway/views/instance_view.hpp"
 #include "gateway/views/json_lists.hpp"
 #include "messages/time.hpp"
@@ -52,7 +53,10 @@ void write_status(std::string& out, schema::InstanceStatus::Reader status) {
   write_json_name(out, "status_code");
   out += std::to_string(shown.code);
   write_json_name(out, "conditions");
-  write_json(out, status.getConditions());
+  if (summary_of(status))
+    write_json(out, *shown_conditions(status).view());
+  else
+    write_json(out, status.getConditions()); // saves a copy for most instances of a list
   write_json_name(out, "last_used_at");
   write_json_string(out, to_rfc3339(status.getLastUsedAt()));
   if (status.getStartError().size() == 0) return;

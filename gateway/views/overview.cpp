@@ -1,6 +1,7 @@
 #include "gateway/views/overview.hpp"
 
 #include "actors/cluster/own_load.hpp"
+#include "actors/instances/instance_status.hpp"
 #include "actors/jobs/backup_status.hpp"
 #include "actors/jobs/job_status.hpp"
 #include "actors/messaging/pool_drivers.hpp"
@@ -177,6 +178,9 @@ private:
     else if (status.getStartError().size() > 0 && status.getState() == instance_state::STOPPED)
       issues_.push_back(
           {issue_severity::HIGH, "start-failed", name + " failed to start: " + text(status.getStartError()), url});
+    else if (const auto summary = summary_of(status))
+      issues_.push_back({summary->code == "needs-restart" ? issue_severity::LOW : issue_severity::HIGH,
+                         "instance-" + std::string{summary->code}, name + ": " + summary->text, url});
   }
 
   void add_pool(const std::string& name, measured_amount space, const std::string& member) {

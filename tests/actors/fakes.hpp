@@ -102,10 +102,11 @@ inline void deliver_until(deterministic_system& d, const std::function<bool()>& 
 struct fake_driver : no_driver {
   std::mutex mutex;
   std::unique_ptr<idle_process> leader, monitor;
-  std::set<std::string> failing; // "start", "freeze", "unfreeze", "kill"
+  std::set<std::string> failing; // "start", "freeze", "unfreeze", "kill", "shutdown" (the guest ignores its signal)
   bool reboots = false;          // the leader's next end is a reboot
   barrier starting;
   int starts = 0;
+  std::atomic<int> stop_signals = 0;
   bool running = false;
 
   bool fails(const std::string& call) {
@@ -151,7 +152,11 @@ struct fake_driver : no_driver {
     leader = std::make_unique<idle_process>();
     return facts();
   }
-  outcome<void> request_stop(const std::string&, pid_t) override { return end_all(), outcome<void>{}; }
+  outcome<void> request_stop(const std::string&, pid_t) override {
+    ++stop_signals;
+    if (!fails("shutdown")) end_all();
+    return {};
+  }
   outcome<void> kill(const std::string&, pid_t) override {
     if (auto good = plainly("kill"); !good) return good;
     return end_all(), outcome<void>{};

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance.hpp"
+#include "actors/instances/host/instance_boot.hpp"
 #include "backends/instance/application/launch_socket.hpp"
 
 namespace troupe {

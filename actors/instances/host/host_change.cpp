@@ -120,6 +120,7 @@ outcome<void> take_hardware(services& with, host_change what, boot_plan& plan) {
 }
 
 outcome<forwarders> complete_host(services& with, host_change what) {
+  take_back_interfaces(); // after a reboot from inside
   for (auto& [name, device] : what.to.devices) TRY(device_type_of(device).claim({{name, device}, what.to, what.table}));
   TRY(adjust_inner_ends(what));
   for (auto& [name, device] : what.to.devices) TRY(device_type_of(device).set_up_inside({with, what, what.to, name}));
@@ -138,6 +139,7 @@ outcome<forwarders> complete_host(services& with, host_change what) {
 }
 
 void clear_host_of(const expansion& last, const std::string& table) {
+  take_back_interfaces();
   if (has_rules(last)) static_cast<void>(apply_rules_of({}, table));
   for (auto& [name, device] : last.devices) device_type_of(device).release({{name, device}, last, table});
   release_hardware_of(table);

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "actors/devices/node_device.hpp"
-#include "actors/instances/instance.hpp"
+#include "actors/instances/host/instance_volumes.hpp"
 
 namespace troupe {
 

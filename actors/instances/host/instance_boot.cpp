@@ -1,9 +1,10 @@
+#include "actors/instances/host/instance_boot.hpp"
+
 #include "actors/config/cloud_seed.hpp"
 #include "actors/devices/host_device.hpp"
 #include "actors/instances/host/delegated_volumes.hpp"
 #include "actors/instances/host/nesting_root.hpp"
 #include "actors/instances/host/volume_ids.hpp"
-#include "actors/instances/instance.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/cpu_model.hpp"
 #include "actors/records/network_records.hpp"

@@ -2,11 +2,8 @@
 
 #include "actors/config/device_options.hpp"
 #include "actors/instances/host/exclusive_disks.hpp"
-#include "actors/instances/host_power.hpp"
-#include "actors/instances/instance.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/pool_drivers.hpp"
-#include "actors/messaging/readiness.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/operations/pins.hpp"
 #include "actors/records/leases.hpp"
@@ -106,33 +103,6 @@ fault fault_of_disk(const services& with, const config_map& device, const error&
   return why.code == fault::not_found ? fault::invalid : why.code; // the request was not about the volume
 }
 
-struct reacquired {
-  instance_volumes volumes;
-  bool awaits_pool = false; // a volume is missing because its pool is not open
-};
-
-void note_missing(reacquired& result, const std::string& instance, const error& why) {
-  if (why.code == fault::unavailable || why.code == fault::wrong_state)
-    result.awaits_pool = true;
-  else
-    log().error("Instance {}: {}", instance, why.message);
-}
-
-// A device change may have acquired or detached volumes meanwhile.
-void keep_reacquired(const instance_ptr& me, const reacquired& result) {
-  constexpr std::chrono::seconds pool_pause{1};
-  if (me->volumes.root.path.empty()) me->volumes.root = result.volumes.root;
-  for (auto& [name, device] : me->live.devices)
-    if (auto* volume = result.volumes.find(device))
-      me->volumes.disks.emplace(instance_volumes::key_of(device), *volume);
-  if (!result.awaits_pool) return;
-  auto is_due = [me, life = me->life] { return life != me->life || has_available_pools(me->with, me->id()); };
-  auto again = [me, life = me->life] {
-    if (life == me->life) borrow_again(me);
-  };
-  send_later(me->self, pool_pause, resume{[=] { when_ready(me->self, me->with, is_due, again); }});
-}
-
 } // namespace
 
 outcome<void> lend_disks(const services& with, const std::string& home, const device_map& devices,
@@ -149,6 +119,11 @@ outcome<void> lend_disks(const services& with, const std::string& home, const de
       first = fail(fault_of_disk(with, device, lent.error()), "Device \"" + name + "\": " + lent.error().message);
   }
   return first;
+}
+
+outcome<disk_volume> reacquire_disk(const services& services, const std::string& project, const config_map& device) {
+  const auto home = home_of(services.db.read(), project, feature::volumes);
+  return lend(services, volume_of_disk(home, device), device, nullptr);
 }
 
 outcome<disk_volume> mount_for_files(const services& with, const volume_record& record) {
@@ -190,46 +165,6 @@ void release_unused_ceph_disks(caf::event_based_actor* self, services& with, std
           return log().warn("A Ceph disk that no instance has is unmapped later: {}", done.error().message);
         send_later(self, pause, resume{[self, &with, pause] { release_unused_ceph_disks(self, with, pause * 2); }});
       });
-}
-
-void borrow_again(const instance_ptr& me) {
-  auto spec = me->spec();
-  if (!spec) return;
-  // The monitor stays the same across a reboot, and so do the volumes.
-  auto monitor_now = [me] {
-    return me->status.read([](auto s) { return std::pair{s.getMonitor(), s.getMonitorStart()}; });
-  };
-  auto keep = [me, monitor_now, life = me->life, monitor = monitor_now()](const outcome<reacquired>& result) {
-    if (!result) return log().error("Instance {}: {}", me->id(), result.error().message);
-    bool is_same_run = life == me->life || (monitor.first > 0 && monitor == monitor_now());
-    if (is_same_run && me->now != instance_state::STOPPED) keep_reacquired(me, *result);
-  };
-  auto disks = me->live.devices;
-  std::erase_if(disks,
-                [&](auto& entry) { return !is_attached_by_daemon(entry.second) || me->volumes.find(entry.second); });
-  auto located = [me, keep, disks](const outcome<root_mount_ptr>& root) {
-    reacquired result;
-    if (root)
-      result.volumes.root = **root;
-    else
-      note_missing(result, me->id(), root.error());
-    if (disks.empty()) return keep(result);
-    on_blocking_thread(
-        me->self, me->with,
-        [&with = me->with, id = me->id(), project = me->project, result, disks]() mutable -> outcome<reacquired> {
-          auto home = home_of(with.db.read(), project, feature::volumes);
-          for (auto& [name, device] : disks) {
-            if (auto volume = lend(with, volume_of_disk(home, device), device, nullptr))
-              result.volumes.disks.emplace(instance_volumes::key_of(device), std::move(*volume));
-            else
-              note_missing(result, id, volume.error());
-          }
-          return std::move(result);
-        },
-        keep);
-  };
-  auto pool = spec->read([](auto s) { return text(s.getPool()); });
-  ask<mount_reply>(me->self, me->with.find(role::pools), borrow_volume{pool, volume_named(me->volume())}, located);
 }
 
 } // namespace troupe

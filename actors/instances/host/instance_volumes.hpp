@@ -12,6 +12,9 @@ namespace troupe {
 outcome<void> lend_disks(const services& with, const std::string& home, const device_map& devices,
                          instance_volumes& into, const volume_user* user = nullptr);
 
+/// Acquires the volume of a disk that a running instance has had since before this daemon. Blocks.
+outcome<disk_volume> reacquire_disk(const services& services, const std::string& project, const config_map& device);
+
 /// Mounts a file system volume of this member without an instance, and leaves its IDs as they are. Blocks.
 outcome<disk_volume> mount_for_files(const services& with, const volume_record& record);
 

@@ -2,7 +2,7 @@
 
 #include "actors/config/compression_choice.hpp"
 #include "actors/config/server_keys.hpp"
-#include "actors/instances/instance_saved_state.hpp"
+#include "actors/instances/plans/saved_state.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/instance_records.hpp"
@@ -22,9 +22,9 @@
 namespace troupe {
 namespace {
 
-std::string backup_url_of(const instance_data& me, const std::string& name) { return me.url() + "/backups/" + name; }
+std::string backup_url_of(const instance_facts& me, const std::string& name) { return me.url() + "/backups/" + name; }
 
-std::shared_ptr<saga> new_backup_saga(const instance_data& me, const std::shared_ptr<const header>& head,
+std::shared_ptr<saga> new_backup_saga(const instance_facts& me, const std::shared_ptr<const header>& head,
                                       std::string kind, std::string description, const std::string& name) {
   auto plan = std::make_shared<saga>();
   plan->kind = std::move(kind);
@@ -33,24 +33,24 @@ std::shared_ptr<saga> new_backup_saga(const instance_data& me, const std::shared
   plan->entity = "instance/" + me.id();
   plan->resources = {{"instances", {url_of_in("instances", me.project, me.name)}},
                      {"backups", {"/1.0/backups/" + name}}}; // clients cut the name off the end, or off this beginning
-  if (me.self) plan->owner = me.self;
+  if (me.actor) plan->owner = me.actor;
   return plan;
 }
 
 // "backup0", or the next number that is free.
-std::string next_name(const snapshot& records, const instance_data& me) {
+std::string next_name(const snapshot& records, const instance_facts& me) {
   return free_backup_name(records, backups_table, backup_key(me.project, me.name, ""),
                           me.backups.names_in_use(records, "instance/" + me.id()));
 }
 
 // Clients of before names had rules of their own sent it with the instance's in front.
-std::string name_of(const instance_data& me, std::string_view given) {
+std::string name_of(const instance_facts& me, std::string_view given) {
   auto front = me.name + "/";
   return std::string{given.starts_with(front) ? given.substr(front.size()) : given};
 }
 
 // Deleted, renamed or made anew while its backup was made: then there is nothing to keep.
-auto still_there(const instance_data& me, uint64_t id) {
+auto still_there(const instance_facts& me, uint64_t id) {
   return [key = me.id(), id](const snapshot& now) -> outcome<batch> {
     auto spec = load<schema::InstanceSpec>(now, table::instances, key);
     if (!spec || spec->read([](auto s) { return s.getId(); }) != id)
@@ -65,8 +65,8 @@ auto still_there(const instance_data& me, uint64_t id) {
 
 // The packing works on a copy, so that the instance is free for all else meanwhile, and so that what is packed is of
 // one moment.
-outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelope<schema::BackupsPost>& request) {
-  auto records = me.with.db.read();
+outcome<std::shared_ptr<saga>> plan_backup(const instance_facts& me, const envelope<schema::BackupsPost>& request) {
+  auto records = me.services.db.read();
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
   if (!spec) return fail(fault::not_found, "Instance not found");
   TRY(check_backups_allowed(find_project(records, me.project)));
@@ -119,14 +119,14 @@ outcome<std::shared_ptr<saga>> plan_backup(const instance_data& me, const envelo
 
 outcome<std::shared_ptr<saga>> plan_backup(services& with, const std::string& name,
                                            const envelope<schema::BackupsPost>& request) {
-  instance_data unserved{with, nullptr, request.head->project, name};
+  instance_facts unserved{{with, request.head->project, name}};
   TRY(check_not_elsewhere(with.db.read(), unserved.id()));
   unserved.type = type_of(with.db.read(), unserved.project, name);
   return plan_backup(unserved, request);
 }
 
-outcome<std::shared_ptr<saga>> plan_backup_change(const instance_data& me, const change_backup& request) {
-  auto records = me.with.db.read();
+outcome<std::shared_ptr<saga>> plan_backup_change(const instance_facts& me, const change_backup& request) {
+  auto records = me.services.db.read();
   auto key = backup_key(me.project, me.name, text(request->getName()));
   auto kept = load<schema::BackupSpec>(records, backups_table, key);
   if (!kept) return fail(fault::not_found, "Backup not found");
@@ -154,7 +154,7 @@ outcome<std::shared_ptr<saga>> plan_backup_change(const instance_data& me, const
   return plan;
 }
 
-void forget_backups(saga& plan, const snapshot& records, const instance_data& me) {
+void forget_backups(saga& plan, const snapshot& records, const instance_facts& me) {
   for (auto& each : backups_of(records, me.project, me.name)) {
     auto [name, file] = each.read([](auto b) { return std::pair{text(b.getName()), text(b.getFile())}; });
     plan.commit.writes.push_back(erase(backups_table, backup_key(me.project, me.name, name)));
@@ -162,7 +162,7 @@ void forget_backups(saga& plan, const snapshot& records, const instance_data& me
   }
 }
 
-void move_backups(saga& plan, const snapshot& records, const instance_data& me, const std::string& project,
+void move_backups(saga& plan, const snapshot& records, const instance_facts& me, const std::string& project,
                   const std::string& to) {
   for (auto& each : backups_of(records, me.project, me.name)) {
     auto name = each.read([](auto b) { return text(b.getName()); });

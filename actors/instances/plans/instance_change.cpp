@@ -6,12 +6,12 @@
 #include "actors/config/volatile_keys.hpp"
 #include "actors/config/windows_preset.hpp"
 #include "actors/images/instance_image.hpp"
-#include "actors/instances/instance.hpp"
-#include "actors/instances/instance_adapt.hpp"
-#include "actors/instances/instance_saved_state.hpp"
+#include "actors/instances/live_config.hpp"
 #include "actors/instances/plans/instance_backup.hpp"
+#include "actors/instances/plans/instance_plans.hpp"
 #include "actors/instances/plans/instance_snapshot.hpp"
 #include "actors/instances/plans/recorded_idmap.hpp"
+#include "actors/operations/adapt_arguments.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/architecture.hpp"
 #include "actors/records/id_ranges.hpp"
@@ -71,7 +71,7 @@ bool unsets_volatile(schema::UpdateInstance::Reader put, const config_map& sent,
   return !put.hasGiven() && sent.contains("volatile.uuid") && get(sent, "volatile.uuid") == get(own, "volatile.uuid");
 }
 
-spec_change read_change(const instance_data& me, schema::InstanceSpec::Reader is, schema::UpdateInstance::Reader put) {
+spec_change read_change(const instance_facts& me, schema::InstanceSpec::Reader is, schema::UpdateInstance::Reader put) {
   auto given = to_vector(put.getGiven());
   auto has = [&](std::string_view field) {
     return !put.hasGiven() || std::find(given.begin(), given.end(), field) != given.end();
@@ -117,9 +117,9 @@ size_t processors_of(const config_map& config) {
   return is_number ? number : lxc::parse_cpu_list(text).size();
 }
 
-outcome<void> check_running(const instance_data& me, const expansion& before, const expansion& after) {
+outcome<void> check_running(const instance_facts& me, const expansion& before, const expansion& after) {
   // Guests do not let go of a processor reliably.
-  if (me.is_machine() && processors_of(after.config) < processors_of(before.config))
+  if (me.is_vm() && processors_of(after.config) < processors_of(before.config))
     return fail(fault::wrong_state, "limits.cpu of a running virtual machine can only grow; stop it first");
   return check_running_change(before, after);
 }
@@ -133,32 +133,12 @@ expansion with_volatile(expansion effective, const config_map& own) {
 }
 
 // Those that it has, as long as nothing is said that they follow from.
-id_range ids_of(const instance_data& me, const snapshot& records, schema::InstanceSpec::Reader is,
+id_range ids_of(const instance_facts& me, const snapshot& records, schema::InstanceSpec::Reader is,
                 const config_map& before, const config_map& after) {
   auto changes = [&](std::string_view key) { return get(before, key) != get(after, key); };
   if (changes("security.idmap.isolated") || changes("security.idmap.base") || changes("security.idmap.size"))
-    return choose_ids(me.with, records, after, me.id());
+    return choose_ids(me.services, records, after, me.id());
   return {is.getIdmapBase(), is.getIdmapSize()};
-}
-
-config_map limit_arguments(const instance_data& me, schema::InstanceSpec::Reader is, std::string_view size,
-                           std::optional<std::string_view> was = {}) {
-  config_map args{{"pool", text(is.getPool())}, {"volume", me.volume()}, {"size", std::string{size}}};
-  if (was) args.emplace("was", *was);
-  return args;
-}
-
-std::optional<saga_step> limit_at_start(const instance_data& me) {
-  if (me.is_machine()) return std::nullopt; // its disk has the size that it was given
-  auto records = me.with.db.read();
-  auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
-  if (!spec) return std::nullopt;
-  return spec->read([&](schema::InstanceSpec::Reader is) -> std::optional<saga_step> {
-    auto effective = expand(records, is);
-    auto root = root_disk(effective.devices);
-    if (!root || get(*root, "size").empty()) return std::nullopt;
-    return saga_step{"volume.limit", limit_arguments(me, is, get(*root, "size"))};
-  });
 }
 
 uint32_t number_of(const config_map& args, std::string_view key, uint32_t fallback) {
@@ -168,7 +148,7 @@ uint32_t number_of(const config_map& args, std::string_view key, uint32_t fallba
 
 } // namespace
 
-std::shared_ptr<saga> instance_saga(const instance_data& me, std::shared_ptr<const header> head, std::string kind,
+std::shared_ptr<saga> instance_saga(const instance_facts& me, std::shared_ptr<const header> head, std::string kind,
                                     std::string description) {
   auto plan = std::make_shared<saga>();
   plan->kind = std::move(kind);
@@ -176,16 +156,21 @@ std::shared_ptr<saga> instance_saga(const instance_data& me, std::shared_ptr<con
   plan->head = std::move(head);
   plan->entity = "instance/" + me.id();
   plan->resources = resources_of(me.type, me.project, me.name);
-  plan->owner = me.self;
+  plan->owner = me.actor;
   return plan;
 }
 
-bool is_down(const instance_data& me) { return me.now == instance_state::STOPPED || me.now == instance_state::ERROR; }
-
-saga_step step_of(const instance_data& me, std::string kind, config_map args) {
+saga_step step_of(const instance_facts& me, std::string kind, config_map args) {
   args["project"] = me.project;
   args["name"] = me.name;
   return {std::move(kind), std::move(args)};
+}
+
+saga_step root_size_step(const instance_facts& me, schema::InstanceSpec::Reader spec, std::string_view size,
+                         std::optional<std::string_view> former_size) {
+  config_map args{{"pool", text(spec.getPool())}, {"volume", me.volume()}, {"size", std::string{size}}};
+  if (former_size) args.emplace("was", *former_size);
+  return {"volume.limit", std::move(args)};
 }
 
 // Isolated instances get ranges of their own behind the shared one; a free one is found among the records.
@@ -206,14 +191,14 @@ id_range choose_ids(const services& with, const snapshot& records, const config_
   return {static_cast<uint32_t>(base), size};
 }
 
-outcome<std::shared_ptr<saga>> plan_update(const instance_data& me, const envelope<schema::UpdateInstance>& request) {
+outcome<std::shared_ptr<saga>> plan_update(const instance_facts& me, const envelope<schema::UpdateInstance>& request) {
   bool restore = request.body.read([](auto put) { return put.getRestore().size() > 0; });
-  return restore ? plan_restore(me, request) : plan_change(me, request, is_down(me));
+  return restore ? plan_restore(me, request) : plan_change(me, request, is_down(me.state));
 }
 
-outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelope<schema::UpdateInstance>& request,
+outcome<std::shared_ptr<saga>> plan_change(const instance_facts& me, const envelope<schema::UpdateInstance>& request,
                                            bool down) {
-  auto records = me.with.db.read();
+  auto records = me.services.db.read();
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
   if (!spec) return fail(fault::not_found, "Instance not found");
   return request.body.read([&](schema::UpdateInstance::Reader put) {
@@ -229,11 +214,11 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
         return tl::unexpected{good.error()};
       if (auto good = check_text("description", to.description); !good) return tl::unexpected{good.error()};
       to.wanted.carried_over = restores;
-      if (me.is_machine() && restores) to.wanted.config[qemu::generation_key] = make_uuid_v4();
-      if (me.is_machine() && !restores && down && !is.getStateful() && !qemu::is_windows(expand(records, is).config))
+      if (me.is_vm() && restores) to.wanted.config[qemu::generation_key] = make_uuid_v4();
+      if (me.is_vm() && !restores && down && !is.getStateful() && !qemu::is_windows(expand(records, is).config))
         add_windows_preset(expand(records, me.project, to.wanted.profiles, to.wanted.config, to.wanted.devices),
                            to.wanted.config, to.wanted.devices);
-      if (is_down(me))
+      if (is_down(me.state))
         to.wanted.arriving_disks =
             disks_without_volume(records, to.wanted, restores ? to.wanted.devices : to_map(is.getDevices()));
       auto it = admit(records, request.head->who, std::move(to.wanted));
@@ -258,12 +243,15 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
 
       auto plan = instance_saga(me, request.head, "instance.update", "Updating instance");
       auto had = get(*root_disk(before.devices), "size"), size = get(*root_disk(after.devices), "size");
-      if (had != size) plan->before.push_back({"volume.limit", limit_arguments(me, is, size, had)});
+      if (had != size) plan->before.push_back(root_size_step(me, is, size, had));
       if (!down) {
         plan->at_restart = changes_at_restart(before, after);
         auto runs = live_part(with_ports(records, before)), wanted = live_part(with_ports(records, after));
-        if (runs.devices != wanted.devices || runs.config != wanted.config)
-          plan->before.push_back(step_of(me, "instance.adapt", to_arguments(wanted)));
+        if (runs.devices != wanted.devices || runs.config != wanted.config) {
+          auto arguments = to_arguments(wanted);
+          add_changed_devices(arguments, runs.devices, wanted.devices);
+          plan->before.push_back(step_of(me, "instance.adapt", std::move(arguments)));
+        }
       }
       it->bind(*plan);
       plan->commit.conditions.push_back(unchanged(records, table::instances, me.id()));
@@ -282,13 +270,13 @@ outcome<std::shared_ptr<saga>> plan_change(const instance_data& me, const envelo
   });
 }
 
-write put_record(const instance_data& me, const spec_record& spec) { return put(table::instances, me.id(), spec); }
+write put_record(const instance_ref& me, const spec_record& spec) { return put(table::instances, me.id(), spec); }
 
-outcome<std::shared_ptr<saga>> plan_delete(const instance_data& me, const delete_instance& request) {
-  auto records = me.with.db.read();
+outcome<std::shared_ptr<saga>> plan_delete(const instance_facts& me, const delete_instance& request) {
+  auto records = me.services.db.read();
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
   if (!spec) return fail(fault::not_found, "Instance not found");
-  if (!is_down(me)) return fail(fault::wrong_state, "Instance is running");
+  if (!is_down(me.state)) return fail(fault::wrong_state, "Instance is running");
   auto effective = spec->read([&](auto s) { return expand(records, s); });
   if (is_true(get(effective.config, "security.protection.delete")))
     return fail(fault::forbidden, "Instance is protected from being deleted (security.protection.delete)");
@@ -302,92 +290,6 @@ outcome<std::shared_ptr<saga>> plan_delete(const instance_data& me, const delete
   forget_backups(*plan, records, me);
   plan->after.push_back(step_of(me, "instance.forget", {{"type", std::string{word_of(me.type)}}}));
   return plan;
-}
-
-outcome<std::shared_ptr<saga>> plan_state_change(const instance_data& me,
-                                                 const envelope<schema::ChangeInstanceState>& request) {
-  return request.body.read([&](schema::ChangeInstanceState::Reader put) -> outcome<std::shared_ptr<saga>> {
-    auto action = view(put.getAction());
-    if (put.getStateful() && action != "start" && action != "stop")
-      return fail(fault::invalid, "Only a start and a stop can be stateful");
-    struct row {
-      std::string_view action;
-      trigger needs;
-      std::string_view description;
-    };
-    static constexpr row rows[] = {{"start", trigger::start, "Starting instance"},
-                                   {"stop", trigger::stop, "Stopping instance"},
-                                   {"restart", trigger::stop, "Restarting instance"},
-                                   {"freeze", trigger::freeze, "Freezing instance"},
-                                   {"unfreeze", trigger::thaw, "Unfreezing instance"}};
-    auto at = std::find_if(std::begin(rows), std::end(rows), [&](auto& r) { return r.action == action; });
-    if (at == std::end(rows)) return fail(fault::invalid, "Unknown action: " + std::string{action});
-    auto needs = at->needs == trigger::stop && put.getForce() ? trigger::force_stop : at->needs;
-    // A start of something frozen thaws it: that is how the stock client resumes.
-    bool resume = action == "start" && me.now == instance_state::FROZEN;
-    bool early_kill = needs == trigger::force_stop && me.now == instance_state::STARTING;
-    bool ends_restarts = action == "stop" && me.awaits_restart;
-    if (action == "stop" && me.now == instance_state::STOPPED && !ends_restarts)
-      return fail(fault::wrong_state, "The instance is already stopped");
-    if (!me.still_for.empty() && needs != trigger::force_stop)
-      return fail(fault::busy, "The instance is paused while its disk is copied: wait, or stop it with force");
-    if (!resume && !early_kill && !ends_restarts && !next(me.now, needs))
-      return fail(fault::wrong_state, std::string{words_of(me.now).refusal});
-
-    auto spec = me.spec();
-    auto records = me.with.db.read();
-    if (action == "start" && !resume && spec &&
-        is_true(get(spec->read([&](auto s) { return expand(records, s); }).config, "security.protection.start")))
-      return fail(fault::forbidden, "Instance is protected from being started (security.protection.start)");
-    // The cluster's jobs may start it there. An apply acts for a client, and its requests have IDs.
-    bool is_of_job = !request.head->parent.empty() && request.head->request_id.empty();
-    if (auto member = find_member(records, own_member(records));
-        action == "start" && !resume && member && is_evacuated(*member) && !is_of_job)
-      return fail(fault::wrong_state, "Cluster member \"" + member->name + "\" is evacuated; restore it first");
-    auto plan = instance_saga(me, request.head, "instance." + std::string{action}, std::string{at->description});
-    if (action == "stop" && put.getStateful()) {
-      if (auto good = plan_stateful_stop(me, *plan); !good) return tl::unexpected{good.error()};
-      return plan;
-    }
-    bool from_state = action == "start" && !resume && put.getStateful();
-    if (from_state && !(spec && spec->read([](auto s) { return s.getStateful(); })))
-      return fail(fault::wrong_state, "The instance has no saved state to start from");
-    config_map halt{{"force", put.getForce() ? "true" : "false"},
-                    {"timeout", std::to_string(put.getTimeout())},
-                    {"action", std::string{action}}};
-    // A profile may have got another size meanwhile.
-    if (auto limit = limit_at_start(me); limit && !resume && (action == "start" || action == "restart"))
-      plan->before.push_back(*limit);
-    if (resume || action == "unfreeze")
-      plan->before.push_back(step_of(me, "instance.thaw"));
-    else if (action == "start")
-      plan->before.push_back(step_of(me, "instance.boot", {{"action", "start"}, {"state", from_state ? "true" : ""}}));
-    else if (action == "freeze")
-      plan->before.push_back(step_of(me, "instance.freeze"));
-    else
-      plan->before.push_back(step_of(me, "instance.halt", halt));
-    if (action == "restart") plan->before.push_back(step_of(me, "instance.boot", {{"action", "restart"}}));
-    if (from_state) plan->after.push_back(step_of(me, "instance.wake"));
-    return plan;
-  });
-}
-
-saga_step start_step(const to_instance& whom) {
-  return {"instance.boot",
-          {{"project", whom.project}, {"name", whom.name}, {"action", "restore"}, {"may_fail", "true"}}};
-}
-
-envelope<schema::ChangeInstanceState> change_to(const std::string& project, const char* action, int64_t timeout,
-                                                bool force, bool stateful) {
-  auto head = std::make_shared<header>();
-  head->project = project;
-  return {message<schema::ChangeInstanceState>::make([&](schema::ChangeInstanceState::Builder put) {
-            put.setAction(action);
-            put.setTimeout(timeout);
-            put.setForce(force);
-            put.setStateful(stateful);
-          }),
-          head};
 }
 
 } // namespace troupe

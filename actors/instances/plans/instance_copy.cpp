@@ -35,7 +35,7 @@ bool has(const std::vector<snapshot_record>& all, const snapshot_record& one) {
 }
 
 // Those that the original has no more go, those that are missing come.
-void refresh_snapshots(saga& plan, const snapshot& records, const instance_data& me, const project_facts& in,
+void refresh_snapshots(saga& plan, const snapshot& records, const instance_facts& me, const project_facts& in,
                        const std::string& pool, const std::vector<snapshot_record>& wanted) {
   auto there = snapshots_of(records, me.project, me.name);
   auto key_of = [&](const snapshot_record& each) {
@@ -69,7 +69,7 @@ void read_settings(original& into, Reader from) {
 }
 
 // The files of a source that has grown would not fit into the copy's former size.
-outcome<void> grow_root(refreshing& to, const snapshot& records, const instance_data& me, const device_map& wanted) {
+outcome<void> grow_root(refreshing& to, const snapshot& records, const instance_facts& me, const device_map& wanted) {
   const std::string size{root_disk(wanted) ? get(*root_disk(wanted), "size") : ""};
   if (to.size.empty() || parse_size(size).value_or(0) <= parse_size(to.size).value_or(0)) return {};
   auto draft = to.record.read([&](schema::InstanceSpec::Reader is) {
@@ -159,14 +159,14 @@ snapshot_copy copy_snapshot(const snapshot& records, const project_facts& in, co
   return {copy, copy_step(pool, volume_of(copy), from_pool, volume_of(taken))};
 }
 
-outcome<refreshing> begin_refresh(const instance_data& me, const std::shared_ptr<const header>& head,
+outcome<refreshing> begin_refresh(const instance_facts& me, const std::shared_ptr<const header>& head,
                                   const device_map& wanted, config_map context) {
-  auto records = me.with.db.read();
+  auto records = me.services.db.read();
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
   if (!spec) return fail(fault::not_found, "Instance not found");
   if (!head->who.may("can_edit", {"instance", me.project, me.name}))
     return fail(fault::forbidden, "Refreshing an instance requires permission to edit it");
-  if (!is_down(me)) return fail(fault::wrong_state, "A running instance cannot be refreshed; stop it first");
+  if (!is_down(me.state)) return fail(fault::wrong_state, "A running instance cannot be refreshed; stop it first");
   refreshing out;
   spec->read([&](schema::InstanceSpec::Reader is) {
     out.pool = text(is.getPool());
@@ -190,13 +190,13 @@ outcome<refreshing> begin_refresh(const instance_data& me, const std::shared_ptr
   return out;
 }
 
-outcome<std::shared_ptr<saga>> plan_refresh(const instance_data& me, const envelope<schema::CreateInstance>& request) {
+outcome<std::shared_ptr<saga>> plan_refresh(const instance_facts& me, const envelope<schema::CreateInstance>& request) {
   return request.body.read([&](schema::CreateInstance::Reader post) -> outcome<std::shared_ptr<saga>> {
     auto source = post.getSource();
-    auto records = me.with.db.read();
+    auto records = me.services.db.read();
     auto from = find_original(records, *request.head, source);
     auto wanted = to_map(post.getDevices());
-    if (from && me.is_machine() && !root_disk(wanted)) wanted = from->devices; // its disk cannot be smaller
+    if (from && me.is_vm() && !root_disk(wanted)) wanted = from->devices; // its disk cannot be smaller
     auto begun = begin_refresh(me, request.head, wanted, {{"refreshed_from", text(source.getSource())}});
     if (!begun) return tl::unexpected{begun.error()};
     if (!from) return tl::unexpected{from.error()};

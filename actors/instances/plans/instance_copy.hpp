@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance_saved_state.hpp"
+#include "actors/instances/plans/saved_state.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/project_homes.hpp"
@@ -54,11 +54,11 @@ struct refreshing {
   spec_record record = {};        // that the commit writes
 };
 /// The root disk grows to its size in `wanted`. `context`: of the event. forbidden, wrong_state: it runs.
-outcome<refreshing> begin_refresh(const instance_data& me, const std::shared_ptr<const header>& head,
+outcome<refreshing> begin_refresh(const instance_facts& me, const std::shared_ptr<const header>& head,
                                   const device_map& wanted, config_map context = {});
 
 /// An instance that is there becomes like the original again: its volume, and its snapshots. Its config stays.
-outcome<std::shared_ptr<saga>> plan_refresh(const instance_data& me, const envelope<schema::CreateInstance>& request);
+outcome<std::shared_ptr<saga>> plan_refresh(const instance_facts& me, const envelope<schema::CreateInstance>& request);
 
 /// `devices`, with the root disk in that pool that is among the `effective` ones, where profiles are applied.
 device_map with_root_in(const device_map& effective, device_map devices, const std::string& pool);

@@ -306,7 +306,7 @@ outcome<std::shared_ptr<saga>> make_saga(const envelope<schema::CreateInstance>&
   else
     copy_at_rest(*plan, from.from ? from.from->runs : std::nullopt, volume);
   if (from.live) add_created_disks(*plan, it);
-  if (starts && !from.live) plan->after.push_back(start_step(whom));
+  if (starts && !from.live) plan->after.push_back(boot_after_commit_step(whom));
   plan->commit.conditions.push_back(absent(table::instances, record));
   plan->commit.writes = {put(table::instances, record, spec), put(table::statuses, record, status_record{})};
   if (from.comes && !head.former_id.empty())

@@ -289,11 +289,11 @@ outcome<std::shared_ptr<saga>> plan_import(const services& with, const import_ba
   return plan;
 }
 
-outcome<std::shared_ptr<saga>> plan_restore_from_backup(const instance_data& me, const restore_from_backup& request) {
-  if (!is_down(me))
+outcome<std::shared_ptr<saga>> plan_restore_from_backup(const instance_facts& me, const restore_from_backup& request) {
+  if (!is_down(me.state))
     return fail(fault::wrong_state, "The instance is running; stop it, or restore the backup under another name");
   auto plan = TRY(plan_change(me, request, true));
-  auto records = me.with.db.read();
+  auto records = me.services.db.read();
   auto& own = *std::ranges::find(plan->commit.writes, table::instances, &write::where);
   std::string idmap{get(request.backup.index->idmaps, "", "[]")};
   auto record =

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance.hpp"
+#include "actors/instances/plans/instance_plans.hpp"
 #include "actors/storage/backup_index.hpp"
 #include "actors/storage/backup_volumes.hpp"
 
@@ -36,7 +36,7 @@ struct import_backup {
 struct restore_from_backup : envelope<schema::UpdateInstance> {
   import_backup backup;
 };
-outcome<std::shared_ptr<saga>> plan_restore_from_backup(const instance_data& me, const restore_from_backup& request);
+outcome<std::shared_ptr<saga>> plan_restore_from_backup(const instance_facts& me, const restore_from_backup& request);
 
 /// The record with the volatile keys and host IDs of the instance that it continues, as far as no other has them.
 spec_record with_identity(const services& with, const snapshot& records, const spec_record& record,

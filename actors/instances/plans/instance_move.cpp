@@ -3,7 +3,7 @@
 #include "actors/instances/plans/instance_backup.hpp"
 #include "actors/instances/plans/instance_copy.hpp"
 #include "actors/instances/plans/instance_snapshot.hpp"
-#include "actors/instances/pool_change.hpp"
+#include "actors/instances/plans/pool_change.hpp"
 #include "actors/projects/allowed_members.hpp"
 #include "actors/projects/instance_admission.hpp"
 #include "actors/records/instance_records.hpp"
@@ -29,7 +29,7 @@ struct destination {
 };
 
 struct planned_move {
-  const instance_data& me;
+  const instance_facts& me;
   destination from, to;
   bool leave_snapshots = false;
   schema::RenameInstance::Reader post = {};
@@ -41,7 +41,7 @@ struct planned_move {
   bool changes_key() const { return from.id() != to.id(); }
 };
 
-planned_move read_move(const instance_data& me, const spec_record& spec, schema::RenameInstance::Reader post) {
+planned_move read_move(const instance_facts& me, const spec_record& spec, schema::RenameInstance::Reader post) {
   destination from{me.project, me.name, spec.read([](auto is) { return text(is.getPool()); })}, to = from;
   if (post.getProject().size()) to.project = text(post.getProject());
   if (post.getName().size()) to.name = text(post.getName());
@@ -201,7 +201,7 @@ void tell(saga& plan, const planned_move& m, const header& head) {
   if (m.changes_project()) {
     auto arrived = head;
     arrived.project = m.to.project;
-    copy_declared_secrets(plan.commit, m.me.with.db.read(), m.from.project, m.to.project);
+    copy_declared_secrets(plan.commit, m.me.services.db.read(), m.from.project, m.to.project);
     events.push_back(lifecycle_event(arrived, "instance", m.to.name, "instance-created", url,
                                      {{"type", std::string{word_of(m.me.type)}}, {"storage-pool", m.to.pool}}));
     events.push_back(lifecycle_event(head, "instance", m.from.name, "instance-deleted", m.me.url()));
@@ -216,8 +216,8 @@ void tell(saga& plan, const planned_move& m, const header& head) {
 
 } // namespace
 
-outcome<void> check_rename(const instance_data& me, const envelope<schema::RenameInstance>& request, uint32_t member) {
-  auto records = me.with.db.read();
+outcome<void> check_rename(const instance_facts& me, const envelope<schema::RenameInstance>& request, uint32_t member) {
+  auto records = me.services.db.read();
   auto spec = me.spec();
   if (!spec) return fail(fault::not_found, "Instance not found");
   return request.body.read([&](auto post) {
@@ -225,8 +225,8 @@ outcome<void> check_rename(const instance_data& me, const envelope<schema::Renam
   });
 }
 
-outcome<std::shared_ptr<saga>> plan_rename(const instance_data& me, const envelope<schema::RenameInstance>& request) {
-  auto records = me.with.db.read();
+outcome<std::shared_ptr<saga>> plan_rename(const instance_facts& me, const envelope<schema::RenameInstance>& request) {
+  auto records = me.services.db.read();
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
   if (!spec) return fail(fault::not_found, "Instance not found");
   return request.body.read([&](schema::RenameInstance::Reader post) -> outcome<std::shared_ptr<saga>> {
@@ -236,9 +236,9 @@ outcome<std::shared_ptr<saga>> plan_rename(const instance_data& me, const envelo
     auto m = read_move(me, *spec, post);
     auto& head = *request.head;
     bool moves = m.changes_pool() || m.changes_project();
-    bool live = me.is_machine() && post.getLive() && m.changes_pool() && !m.changes_key() && !has_overrides(post) &&
-                (me.now == instance_state::RUNNING || me.now == instance_state::FROZEN);
-    if (!is_down(me) && !live)
+    bool live = me.is_vm() && post.getLive() && m.changes_pool() && !m.changes_key() && !has_overrides(post) &&
+                (me.state == instance_state::RUNNING || me.state == instance_state::FROZEN);
+    if (!is_down(me.state) && !live)
       return fail(fault::wrong_state, moves ? "A running instance cannot be moved; stop it first"
                                             : "Renaming of running instance not allowed");
     auto it = admit_move(records, m, *spec, head.who, own_member(records));

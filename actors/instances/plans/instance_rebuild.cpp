@@ -64,8 +64,9 @@ outcome<void> check_rebuild(const snapshot& records, const std::shared_ptr<const
   return project_claims{}.grant(records, it.wanted().project, it.wanted().name, *unused.claim);
 }
 
-outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envelope<schema::RebuildInstance>& request) {
-  auto records = me.with.db.read();
+outcome<std::shared_ptr<saga>> plan_rebuild(const instance_facts& me,
+                                            const envelope<schema::RebuildInstance>& request) {
+  auto records = me.services.db.read();
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
   if (!spec) return fail(fault::not_found, "Instance not found");
   // The update of an application has just kept the root disk in a snapshot.
@@ -73,7 +74,7 @@ outcome<std::shared_ptr<saga>> plan_rebuild(const instance_data& me, const envel
       parent_kind(records, *request.head) != "instance.update-image")
     return fail(fault::forbidden,
                 "Instance is protected from being deleted (security.protection.delete), so it cannot be rebuilt");
-  if (!is_down(me)) return fail(fault::wrong_state, "A running instance cannot be rebuilt; stop it first");
+  if (!is_down(me.state)) return fail(fault::wrong_state, "A running instance cannot be rebuilt; stop it first");
   return request.body.read([&](schema::RebuildInstance::Reader post) -> outcome<std::shared_ptr<saga>> {
     auto type = view(post.getSource().getType());
     if (type != "image" && type != "none")

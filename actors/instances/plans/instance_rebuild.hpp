@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance.hpp"
+#include "actors/instances/plans/instance_plans.hpp"
 
 namespace troupe {
 

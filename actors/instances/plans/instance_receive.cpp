@@ -132,11 +132,6 @@ void receive_running(saga& plan, const to_instance& whom, saga_step receive, con
   plan.after.push_back({"instance.wake", who});
 }
 
-std::optional<spec_record> arriving_spec(const saga_step& boot) {
-  if (get(boot.args, "action") != "arrive") return std::nullopt;
-  return spec_record::from_bytes(from_hex(get(boot.args, "spec")).value());
-}
-
 saga_step settle_step(const to_instance& whom, const std::string& pool, bool live,
                       const std::vector<snapshot_record>& there_before) {
   std::string volumes;
@@ -198,7 +193,7 @@ batch received_snapshots(const snapshot& records, const header& head, const saga
   return out;
 }
 
-outcome<std::shared_ptr<saga>> plan_receive_again(const instance_data& me,
+outcome<std::shared_ptr<saga>> plan_receive_again(const instance_facts& me,
                                                   const envelope<schema::CreateInstance>& request) {
   return request.body.read([&](schema::CreateInstance::Reader post) -> outcome<std::shared_ptr<saga>> {
     auto source = post.getSource();
@@ -215,7 +210,8 @@ outcome<std::shared_ptr<saga>> plan_receive_again(const instance_data& me,
     plan.before.push_back(receive_step(whom, begun->pool, begun->volume, begun->size, with_snapshots, me.key()));
     if (auto config = to_map(post.getConfig()); is_uuid(config["volatile.uuid"]))
       plan.before.back().args.emplace("source_uuid", config["volatile.uuid"]);
-    plan.after.push_back(settle_step(whom, begun->pool, false, snapshots_of(me.with.db.read(), me.project, me.name)));
+    plan.after.push_back(
+        settle_step(whom, begun->pool, false, snapshots_of(me.services.db.read(), me.project, me.name)));
     return begun->plan;
   });
 }

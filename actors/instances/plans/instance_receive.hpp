@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance.hpp"
+#include "actors/instances/plans/instance_plans.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/storage/transfer_steps.hpp"
 
@@ -20,8 +20,6 @@ saga_step receive_step(const to_instance& whom, const std::string& pool, const s
                        const std::string& size, bool with_snapshots, const std::string& base = {});
 /// The same of a virtual machine that runs on the way: `spec` will be its record. Behind the commit it goes on.
 void receive_running(saga& plan, const to_instance& whom, saga_step receive, const spec_record& spec);
-/// The record that such a boot begins with; nullopt: it is another one.
-std::optional<spec_record> arriving_spec(const saga_step& boot);
 /// Behind the commit: volumes of snapshots that were replaced go, and the sender is told of the success.
 /// `live`: it runs, and stands still here until then.
 saga_step settle_step(const to_instance& whom, const std::string& pool, bool live = false,
@@ -37,7 +35,7 @@ batch received_snapshots(const snapshot& records, const header& head, const saga
                          const std::vector<snapshot_record>& taken, const std::vector<offered_snapshot>& offers);
 
 /// An instance that is there gets what another server sends; its config stays.
-outcome<std::shared_ptr<saga>> plan_receive_again(const instance_data& me,
+outcome<std::shared_ptr<saga>> plan_receive_again(const instance_facts& me,
                                                   const envelope<schema::CreateInstance>& request);
 
 } // namespace troupe

@@ -187,13 +187,13 @@ outcome<void> check_may_depart(const snapshot& records, schema::InstanceSpec::Re
   return fail(fault::in_use, "The instance has backups, so its move needs a newer release on all members");
 }
 
-outcome<std::shared_ptr<saga>> plan_departure(const instance_data& me, const depart_instance& request) {
-  auto records = me.with.db.read();
+outcome<std::shared_ptr<saga>> plan_departure(const instance_facts& me, const depart_instance& request) {
+  auto records = me.services.db.read();
   auto spec = me.spec();
   if (!spec) return fail(fault::not_found, "Instance not found");
   if (auto good = spec->read([&](auto s) { return check_may_depart(records, s); }); !good)
     return tl::unexpected{good.error()};
-  bool live = !is_down(me) && me.is_machine(), stops_late = !is_down(me) && !live;
+  bool live = !is_down(me.state) && me.is_vm(), stops_late = !is_down(me.state) && !live;
   if (stops_late && !spec->read([&](auto s) { return can_stop_late(records, s, request->getTo()); }))
     return fail(fault::wrong_state, "Instance is running");
   auto disks = live ? TRY(spec->read([&](auto s) { return disks_for_member(records, s); })) : migrating_disks{};
@@ -202,14 +202,14 @@ outcome<std::shared_ptr<saga>> plan_departure(const instance_data& me, const dep
   auto plan = instance_saga(me, request.head, "instance.depart", "Sending instance to another member");
   auto pool = spec->read([](auto s) { return text(s.getPool()); });
   auto volumes = all_volumes(records, {me.project, me.name}, me.type);
-  bool is_shared = is_down(me) && can_take_volumes(records, own_member(records), request->getTo(), pool);
+  bool is_shared = is_down(me.state) && can_take_volumes(records, own_member(records), request->getTo(), pool);
   if (!live) plan->before.push_back(step_of(me, "instance.close"));
   if (is_shared) plan->before.push_back(release_step(pool, me.volume()));
   for (auto& [key, volume] : following) plan->before.push_back(release_step(volume));
   plan->before.push_back(step_of(me, "instance.depart",
                                  {{"to", location_of_member(request->getTo())},
                                   {"live", live ? "true" : ""},
-                                  {"wakes", live && me.now == instance_state::RUNNING ? "true" : ""},
+                                  {"wakes", live && me.state == instance_state::RUNNING ? "true" : ""},
                                   {"type", std::string{word_of(me.type)}},
                                   {"pool", pool},
                                   {"volumes", volumes}}));
@@ -222,17 +222,16 @@ outcome<std::shared_ptr<saga>> plan_departure(const instance_data& me, const dep
 std::vector<saga_step> steps_after_departure(const saga_step& departure) {
   auto argument = [&](const char* name) { return config_map::value_type{name, get(departure.args, name)}; };
   // A machine stands still here if it has not heard that it has arrived.
-  std::vector<saga_step> out{
-      {"instance.halt", {argument("project"), argument("name"), {"action", "stop"}, {"force", "true"}}}};
+  std::vector<saga_step> out{halt_step({argument("project").second, argument("name").second}, forced_stop)};
   for (auto& volume : words_of(get(departure.args, "volumes")))
     out.push_back({"volume.destroy", {argument("pool"), {"volume", volume}}});
   out.push_back({"instance.forget", {argument("project"), argument("name"), argument("type")}});
   return out;
 }
 
-void add_replacement(saga& plan, const instance_data& me, const std::string& pool, const std::string& by) {
+void add_replacement(saga& plan, const instance_facts& me, const std::string& pool, const std::string& by) {
   plan.after.push_back({"volume.replace", {{"pool", pool}, {"volume", me.volume()}, {"by", by}}});
-  auto records = me.with.db.read();
+  auto records = me.services.db.read();
   if (!is_clustered(records) || holder_of(records, own_member(records), pool).empty()) return;
   plan.commit.writes.push_back({table::counters, replacement_note(me.id()), by});
   plan.after.push_back(replaced_step({me.project, me.name}, by));
@@ -302,7 +301,7 @@ outcome<std::shared_ptr<saga>> plan_takeover(const services& with, const envelop
       TRY(check_is_fenced(records, from, place_of(volume_record::from_bytes(*one.value)).pool));
   add_volume_takeover(*plan, records, whom, *spec);
   add_evictions(*plan, records, from, before);
-  if (has_gone_down(status)) plan->after.push_back(start_step(whom));
+  if (has_gone_down(status)) plan->after.push_back(boot_after_commit_step(whom));
   return plan;
 }
 

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance.hpp"
+#include "actors/instances/plans/instance_plans.hpp"
 #include "actors/records/members.hpp"
 #include "actors/storage/transfer_steps.hpp"
 
@@ -17,7 +17,7 @@ struct depart_instance : command<mail::DepartInstance, operation_record> {
   depart_instance(std::shared_ptr<const header> by, member_id to)
       : command{[&](auto m) { m.setTo(to); }, std::move(by)} {}
 };
-outcome<std::shared_ptr<saga>> plan_departure(const instance_data& me, const depart_instance& request);
+outcome<std::shared_ptr<saga>> plan_departure(const instance_facts& me, const depart_instance& request);
 /// Whether a running container can be sent to that member in rounds, and be stopped only before the last one.
 bool can_stop_late(const snapshot& records, schema::InstanceSpec::Reader instance, member_id to);
 /// What would keep the instance on its member, also if it were stopped.
@@ -27,7 +27,7 @@ std::vector<saga_step> steps_after_departure(const saga_step& departure);
 
 /// Adds the steps by which the volume `by` replaces the instance's own after the commit. On a shared pool the commit
 /// records that, so that a member that takes the instance over completes it.
-void add_replacement(saga& plan, const instance_data& me, const std::string& pool, const std::string& by);
+void add_replacement(saga& plan, const instance_facts& me, const std::string& pool, const std::string& by);
 
 /// For the INSTANCES actor of the new member.
 outcome<std::shared_ptr<saga>> plan_arrival(const services& with, const envelope<schema::InstanceArrival>& request);

@@ -2,8 +2,8 @@
 
 #include "actors/config/server_keys.hpp"
 #include "actors/config/snapshot_pattern.hpp"
-#include "actors/instances/instance_saved_state.hpp"
 #include "actors/instances/plans/instance_relocation.hpp"
+#include "actors/instances/plans/saved_state.hpp"
 #include "actors/projects/policy.hpp"
 #include "actors/records/instance_records.hpp"
 #include "actors/records/location.hpp"
@@ -22,9 +22,9 @@
 namespace troupe {
 namespace {
 
-std::string url_of(const instance_data& me, const std::string& name) { return me.url() + "/snapshots/" + name; }
+std::string url_of(const instance_facts& me, const std::string& name) { return me.url() + "/snapshots/" + name; }
 
-std::shared_ptr<saga> new_saga(const instance_data& me, const std::shared_ptr<const header>& head, std::string kind,
+std::shared_ptr<saga> new_saga(const instance_facts& me, const std::shared_ptr<const header>& head, std::string kind,
                                std::string description, const std::string& name) {
   auto plan = instance_saga(me, head, std::move(kind), std::move(description));
   plan->resources = {{"instances", {url_of_in("instances", me.project, me.name)}},
@@ -51,7 +51,7 @@ outcome<int64_t> expiry_of(schema::SnapshotsPost::Reader post, const expansion& 
   return time_of_seconds(*when);
 }
 
-outcome<std::string> name_of(schema::SnapshotsPost::Reader post, const snapshot& records, const instance_data& me,
+outcome<std::string> name_of(schema::SnapshotsPost::Reader post, const snapshot& records, const instance_facts& me,
                              const expansion& effective) {
   auto name = post.getName().size() ? outcome<std::string>{text(post.getName())}
                                     : next_snapshot_name(names_of(snapshots_of(records, me.project, me.name)),
@@ -72,7 +72,7 @@ void set_described_config(Builder into, Config config, std::string_view descript
 }
 
 // A snapshot from before a protection must not lift it. That against a start fences the source of a failover.
-snapshot_record with_protection_of(const instance_data& me, const snapshot_record& taken) {
+snapshot_record with_protection_of(const instance_facts& me, const snapshot_record& taken) {
   auto config = config_in(taken);
   for (const auto& [key, value] : config_in(me.spec().value_or(spec_record{})))
     if (key.starts_with("security.protection.") && is_true(value)) config[key] = value;
@@ -95,7 +95,7 @@ message<schema::UpdateInstance> as_it_was(const snapshot_record& taken, const st
   });
 }
 
-outcome<std::shared_ptr<saga>> plan_removal(const instance_data& me, const snapshot& records,
+outcome<std::shared_ptr<saga>> plan_removal(const instance_facts& me, const snapshot& records,
                                             const change_snapshot& request, const snapshot_record& taken) {
   // The scheduler names the expiry that it has seen, because its request may wait behind other changes.
   if (auto seen = request->getExpiresAt(); seen != 0 && seen != taken.read([](auto s) { return s.getExpiresAt(); }))
@@ -107,7 +107,7 @@ outcome<std::shared_ptr<saga>> plan_removal(const instance_data& me, const snaps
   return plan;
 }
 
-outcome<std::shared_ptr<saga>> plan_renaming(const instance_data& me, const snapshot& records,
+outcome<std::shared_ptr<saga>> plan_renaming(const instance_facts& me, const snapshot& records,
                                              const change_snapshot& request, const snapshot_record& taken) {
   TRY(check_plain_name("Snapshot", text(request->getNewName())));
   auto key = snapshot_key(me.project, me.name, text(request->getNewName()));
@@ -125,7 +125,7 @@ outcome<std::shared_ptr<saga>> plan_renaming(const instance_data& me, const snap
   return plan;
 }
 
-outcome<std::shared_ptr<saga>> plan_edit(const instance_data& me, const change_snapshot& request,
+outcome<std::shared_ptr<saga>> plan_edit(const instance_facts& me, const change_snapshot& request,
                                          const snapshot_record& taken) {
   if (!text(request->getEtag()).empty() && text(request->getEtag()) != etag_of(taken.bytes()))
     return fail(fault::precondition, "The snapshot was changed in the meantime (ETag does not match)");
@@ -138,7 +138,7 @@ outcome<std::shared_ptr<saga>> plan_edit(const instance_data& me, const change_s
 }
 
 // Several copies are of one moment only if the instance is paused from the first to the last.
-outcome<void> copy_with_volumes(saga& plan, const snapshot& records, const instance_data& me,
+outcome<void> copy_with_volumes(saga& plan, const snapshot& records, const instance_facts& me,
                                 std::optional<copied_machine> runs, saga_step root, snapshot_record& taken) {
   auto earlier = std::exchange(plan.before, {});
   auto devices = TRY(snapshot_attached(plan, records, {me.project, me.name, taken}));
@@ -174,8 +174,8 @@ snapshot_record make_snapshot(schema::InstanceSpec::Reader from, std::string_vie
   });
 }
 
-outcome<std::shared_ptr<saga>> plan_snapshot(const instance_data& me, const envelope<schema::SnapshotsPost>& request) {
-  auto records = me.with.db.read();
+outcome<std::shared_ptr<saga>> plan_snapshot(const instance_facts& me, const envelope<schema::SnapshotsPost>& request) {
+  auto records = me.services.db.read();
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
   if (!spec) return fail(fault::not_found, "Instance not found");
   TRY(check_snapshots_allowed(find_project(records, me.project)));
@@ -208,7 +208,7 @@ outcome<std::shared_ptr<saga>> plan_snapshot(const instance_data& me, const enve
         TRY(copy_with_volumes(*plan, records, me, *runs, std::move(root), taken));
       else
         copy_at_rest(*plan, *runs, std::move(root));
-      if (stateful) plan->after.push_back(step_of(me, "instance.wake"));
+      if (stateful) plan->after.push_back(wake_step(me.target()));
       plan->commit.conditions.push_back(absent(table::snapshots, key));
       plan->commit.writes.push_back(put(table::snapshots, key, taken));
       plan->commit.events.push_back(
@@ -218,8 +218,8 @@ outcome<std::shared_ptr<saga>> plan_snapshot(const instance_data& me, const enve
   });
 }
 
-outcome<std::shared_ptr<saga>> plan_snapshot_change(const instance_data& me, const change_snapshot& request) {
-  auto records = me.with.db.read();
+outcome<std::shared_ptr<saga>> plan_snapshot_change(const instance_facts& me, const change_snapshot& request) {
+  auto records = me.services.db.read();
   auto key = snapshot_key(me.project, me.name, text(request->getName()));
   auto taken = load<schema::SnapshotSpec>(records, table::snapshots, key);
   if (!taken) return fail(fault::not_found, "Snapshot not found");
@@ -230,12 +230,12 @@ outcome<std::shared_ptr<saga>> plan_snapshot_change(const instance_data& me, con
   return plan;
 }
 
-outcome<std::shared_ptr<saga>> plan_restore(const instance_data& me, const envelope<schema::UpdateInstance>& request) {
+outcome<std::shared_ptr<saga>> plan_restore(const instance_facts& me, const envelope<schema::UpdateInstance>& request) {
   auto [name, etag, stateful] = request.body.read([](schema::UpdateInstance::Reader put) {
     return std::tuple{text(put.getRestore()), text(put.getEtag()), put.getStateful()};
   });
   if (name.starts_with(me.name + "/")) name.erase(0, me.name.size() + 1); // as the stock client calls it
-  auto records = me.with.db.read();
+  auto records = me.services.db.read();
   auto key = snapshot_key(me.project, me.name, name);
   auto taken = load<schema::SnapshotSpec>(records, table::snapshots, key);
   if (!taken) return fail(fault::not_found, "Snapshot not found");
@@ -262,16 +262,16 @@ outcome<std::shared_ptr<saga>> plan_restore(const instance_data& me, const envel
   work.before[0] = with_options(std::move(work.before[0]), driver_options(own));
   if (TRY(request.body.read([](auto put) { return includes_volumes(view(put.getRestoreDiskVolumesMode())); })))
     TRY(restore_attached(work, records, {me.project, me.name, *taken}));
-  if (!is_down(me)) work.before.push_back(step_of(me, "instance.halt", {{"force", "true"}, {"action", "restore"}}));
+  if (!is_down(me.state)) work.before.push_back(halt_step(me.target(), temporary_stop, "restore"));
   add_replacement(work, me, pool, copy);
-  if (from_state || !is_down(me)) // the restore stands if the start fails, for example because its address is in use
-    work.after.push_back(step_of(me, "instance.boot",
-                                 {{"action", "restore"}, {"state", from_state ? "true" : ""}, {"may_fail", "true"}}));
-  if (from_state) work.after.push_back(step_of(me, "instance.wake"));
+  if (from_state ||
+      !is_down(me.state)) // the restore stands if the start fails, for example because its address is in use
+    work.after.push_back(boot_after_commit_step(me.target(), from_state));
+  if (from_state) work.after.push_back(wake_step(me.target()));
   return plan;
 }
 
-void remove_snapshot(saga& plan, const snapshot& records, const instance_data& me, const header& head,
+void remove_snapshot(saga& plan, const snapshot& records, const instance_facts& me, const header& head,
                      const snapshot_record& taken) {
   auto [name, pool] = taken.read([](auto s) { return std::pair{text(s.getName()), text(s.getPool())}; });
   auto key = snapshot_key(me.project, me.name, name);
@@ -282,7 +282,7 @@ void remove_snapshot(saga& plan, const snapshot& records, const instance_data& m
   plan.after.push_back({"volume.destroy", {{"pool", pool}, {"volume", volume_of(taken)}}});
 }
 
-void forget_snapshots(saga& plan, const snapshot& records, const instance_data& me) {
+void forget_snapshots(saga& plan, const snapshot& records, const instance_facts& me) {
   for (auto& taken : snapshots_of(records, me.project, me.name)) {
     auto [name, pool] = taken.read([](auto s) { return std::pair{text(s.getName()), text(s.getPool())}; });
     plan.commit.writes.push_back(erase(table::snapshots, snapshot_key(me.project, me.name, name)));

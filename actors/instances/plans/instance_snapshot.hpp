@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance.hpp"
+#include "actors/instances/plans/instance_plans.hpp"
 #include "actors/records/instance_records.hpp"
 
 namespace troupe {
@@ -25,15 +25,15 @@ struct change_snapshot : command<mail::ChangeSnapshot, operation_record> {
                 std::move(by)} {}
 };
 
-outcome<std::shared_ptr<saga>> plan_snapshot(const instance_data& me, const envelope<schema::SnapshotsPost>& request);
-outcome<std::shared_ptr<saga>> plan_snapshot_change(const instance_data& me, const change_snapshot& request);
+outcome<std::shared_ptr<saga>> plan_snapshot(const instance_facts& me, const envelope<schema::SnapshotsPost>& request);
+outcome<std::shared_ptr<saga>> plan_snapshot_change(const instance_facts& me, const change_snapshot& request);
 /// The instance as it was: its volume, config, devices and profiles. What runs is stopped and started again.
-outcome<std::shared_ptr<saga>> plan_restore(const instance_data& me, const envelope<schema::UpdateInstance>& request);
+outcome<std::shared_ptr<saga>> plan_restore(const instance_facts& me, const envelope<schema::UpdateInstance>& request);
 
 /// That snapshot, its volume and the word of it.
-void remove_snapshot(saga& plan, const snapshot& records, const instance_data& me, const header& head,
+void remove_snapshot(saga& plan, const snapshot& records, const instance_facts& me, const header& head,
                      const snapshot_record& taken);
 /// What becomes of the snapshots when their instance goes.
-void forget_snapshots(saga& plan, const snapshot& records, const instance_data& me);
+void forget_snapshots(saga& plan, const snapshot& records, const instance_facts& me);
 
 } // namespace troupe

@@ -273,10 +273,10 @@ outcome<std::shared_ptr<saga>> plan_undelete(const services& with, const snapsho
   });
 }
 
-outcome<std::shared_ptr<saga>> plan_restore_in_place(const instance_data& me, const restore_from_trash& request) {
-  if (!is_down(me))
+outcome<std::shared_ptr<saga>> plan_restore_in_place(const instance_facts& me, const restore_from_trash& request) {
+  if (!is_down(me.state))
     return fail(fault::wrong_state, "The instance is running; stop it, or restore the data under another name");
-  auto records = me.with.db.read();
+  auto records = me.services.db.read();
   return plan_with_entry(records, request, [&](entry_reader entry, post_reader post) -> outcome<std::shared_ptr<saga>> {
     auto wanted = draft_from_trash(records, me.project, entry, post);
     for (const auto& [key, value] : config_in(me.spec().value_or(spec_record{})))

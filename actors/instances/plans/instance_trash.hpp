@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance.hpp"
+#include "actors/instances/plans/instance_plans.hpp"
 #include "actors/storage/trash_plans.hpp"
 
 namespace troupe {
@@ -10,6 +10,6 @@ outcome<std::shared_ptr<saga>> plan_undelete(const services& with, const snapsho
                                              const restore_from_trash& request, uint64_t number);
 
 /// Gives the instance the data and the settings that it had before it was overwritten.
-outcome<std::shared_ptr<saga>> plan_restore_in_place(const instance_data& me, const restore_from_trash& request);
+outcome<std::shared_ptr<saga>> plan_restore_in_place(const instance_facts& me, const restore_from_trash& request);
 
 } // namespace troupe

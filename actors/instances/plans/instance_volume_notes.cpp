@@ -45,7 +45,7 @@ outcome<write> noted_record(table where, const std::string& key, const message<S
   });
 }
 
-outcome<write> noted_write(const instance_data& me, const snapshot& records, const change_volume_notes& change) {
+outcome<write> noted_write(const instance_facts& me, const snapshot& records, const change_volume_notes& change) {
   auto spec = load<schema::InstanceSpec>(records, table::instances, me.id());
   if (!spec || word_of(me.type) != text(change->getType())) return fail(fault::not_found, "Storage volume not found");
   if (text(change->getSnapshot()).empty()) {
@@ -59,7 +59,7 @@ outcome<write> noted_write(const instance_data& me, const snapshot& records, con
 }
 
 // Keys that came with a copy from a pool of another driver stay without effect.
-outcome<void> apply_driver_keys(saga& plan, const instance_data& me, const snapshot& records, const std::string& pool,
+outcome<void> apply_driver_keys(saga& plan, const instance_facts& me, const snapshot& records, const std::string& pool,
                                 const write& noted) {
   auto before = notes_of(*load<schema::InstanceSpec>(records, table::instances, me.id())).config;
   auto after = notes_of(spec_record::from_bytes(*noted.value)).config;
@@ -74,8 +74,8 @@ outcome<void> apply_driver_keys(saga& plan, const instance_data& me, const snaps
 
 } // namespace
 
-outcome<std::shared_ptr<saga>> plan_volume_notes(const instance_data& me, const change_volume_notes& change) {
-  auto records = me.with.db.read();
+outcome<std::shared_ptr<saga>> plan_volume_notes(const instance_facts& me, const change_volume_notes& change) {
+  auto records = me.services.db.read();
   auto noted = noted_write(me, records, change);
   if (!noted) return tl::unexpected{noted.error()};
   bool own = text(change->getSnapshot()).empty();

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance.hpp"
+#include "actors/instances/plans/instance_plans.hpp"
 #include "actors/records/root_volumes.hpp"
 
 namespace troupe {
@@ -22,6 +22,6 @@ struct change_volume_notes : command<mail::ChangeVolumeNotes, operation_record> 
                 put.head} {}
 };
 
-outcome<std::shared_ptr<saga>> plan_volume_notes(const instance_data& me, const change_volume_notes& change);
+outcome<std::shared_ptr<saga>> plan_volume_notes(const instance_facts& me, const change_volume_notes& change);
 
 } // namespace troupe

@@ -75,8 +75,8 @@ message<schema::RetainedSnapshot> view_of(const retained_snapshot& one) {
   });
 }
 
-outcome<std::shared_ptr<saga>> plan_prune(const instance_data& me, const prune_snapshots& request) {
-  auto records = me.with.db.read();
+outcome<std::shared_ptr<saga>> plan_prune(const instance_facts& me, const prune_snapshots& request) {
+  auto records = me.services.db.read();
   auto spec = me.spec();
   if (!spec) return fail(fault::not_found, "Instance not found");
   auto tiers = retention_of(spec->read([&](auto s) { return expand(records, s); }).config);

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/instances/instance.hpp"
+#include "actors/instances/plans/instance_plans.hpp"
 #include "actors/records/instance_records.hpp"
 
 #include <array>
@@ -34,6 +34,6 @@ message<schema::RetainedSnapshot> view_of(const retained_snapshot& one);
 
 /// To the instance: delete what its tiers do not keep.
 using prune_snapshots = command<mail::PruneSnapshots, operation_record>;
-outcome<std::shared_ptr<saga>> plan_prune(const instance_data& me, const prune_snapshots& request);
+outcome<std::shared_ptr<saga>> plan_prune(const instance_facts& me, const prune_snapshots& request);
 
 } // namespace troupe

@@ -113,6 +113,7 @@ CertificatesPost = TypedDict("CertificatesPost", {
 ChangeInstanceState = TypedDict("ChangeInstanceState", {
     "action": str,
     "force": bool,
+    "kill_on_timeout": bool,
     "stateful": bool,
     "timeout": int,
 }, total=False)
@@ -691,6 +692,8 @@ InstanceConditions = TypedDict("InstanceConditions", {
     "last_exit": dict[str, Any] | None,
     "oom_kills": int,
     "pending_restart": list[str],
+    "summary": str,
+    "summary_text": str,
 }, total=False)
 InstanceConditionsAddress = TypedDict("InstanceConditionsAddress", {
     "address": str,

@@ -9,6 +9,7 @@
 #include "actors/storage/pools.hpp"
 #include "actors/store/store.hpp"
 #include "backends/image/image_store.hpp"
+#include "runtime/loop.hpp"
 #include "tests/actors/fakes.hpp"
 #include "tests/support/deterministic_system.hpp"
 
@@ -86,9 +87,11 @@ struct scene {
       put.setAction(action);
       put.setForce(force);
     });
+    return request({body, std::make_shared<header>()});
+  }
+  answer request(const envelope<schema::ChangeInstanceState>& change) {
     auto out = std::make_shared<std::optional<outcome<operation_record>>>();
-    d.system.spawn([this, body, out](caf::event_based_actor* self) {
-      envelope<schema::ChangeInstanceState> change{body, std::make_shared<header>()};
+    d.system.spawn([this, change, out](caf::event_based_actor* self) {
       ask<operation_record>(self, with.find(role::instances), letter_to_instance{{"default", "c1"}, change},
                             [out](const outcome<operation_record>& record) { *out = record; });
     });
@@ -179,6 +182,34 @@ TEST_CASE("A forced stop does not wait behind a start that hangs") {
   CHECK(s.run("start") == state::SUCCEEDED);
 }
 
+TEST_CASE("A guest that ignores its stop signal has the whole grace period") {
+  scene s;
+  REQUIRE(s.run("start") == state::SUCCEEDED);
+  s.driver.set_failing({"shutdown"});
+  const bool kills = GENERATE(true, false);
+  const auto stop = s.request(stop_request("default", kills ? graceful_stop : stop_options{.timeout_s = 30}));
+  s.until([&] { return s.driver.stop_signals == 1; });
+  s.d.scheduler.clock().advance_time(std::chrono::seconds{29});
+  s.d.run();
+  CHECK(s.now() == instance_state::STOPPING);
+
+  s.d.scheduler.clock().advance_time(std::chrono::seconds{1});
+  CHECK(s.end_of(stop) == (kills ? state::SUCCEEDED : state::FAILED));
+  CHECK(s.now() == (kills ? instance_state::STOPPED : instance_state::RUNNING));
+  CHECK(s.told("instance-stopped") == kills);
+}
+
+TEST_CASE("A forced stop supersedes a clean one") {
+  scene s;
+  REQUIRE(s.run("start") == state::SUCCEEDED);
+  s.driver.set_failing({"shutdown"});
+  const auto clean = s.change("stop");
+  s.until([&] { return s.driver.stop_signals == 1; });
+  CHECK(s.run("stop", true) == state::SUCCEEDED);
+  CHECK(s.end_of(clean) == state::FAILED);
+  CHECK(s.now() == instance_state::STOPPED);
+}
+
 TEST_CASE("A stop that comes when the instance has just ended has what it wants") {
   scene s;
   saga_step halt{"instance.halt", {{"project", "default"}, {"name", "c1"}, {"action", "stop"}, {"force", "true"}}};
@@ -195,7 +226,7 @@ TEST_CASE("The undo of a refused step leaves the boot of another operation alone
   scene s;
   auto head = std::make_shared<header>();
   // Nothing commits the result of this boot, so the record does not know its processes.
-  auto boot = s.send_step(step_act{"takeover", head, start_step({"default", "c1"})});
+  auto boot = s.send_step(step_act{"takeover", head, boot_after_commit_step({"default", "c1"})});
   s.until([&] { return boot->has_value(); });
   REQUIRE(**boot);
   s.driver.set_failing({"freeze", "kill"});

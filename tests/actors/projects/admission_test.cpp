@@ -5,6 +5,7 @@
 #include "actors/operations/operation_record.hpp"
 #include "actors/resources/resources.hpp"
 #include "actors/store/store.hpp"
+#include "runtime/loop.hpp"
 #include "tests/actors/fakes.hpp"
 
 #include <caf/event_based_actor.hpp>

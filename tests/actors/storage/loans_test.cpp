@@ -6,6 +6,7 @@
 #include "actors/storage/pools.hpp"
 #include "actors/store/store.hpp"
 #include "backends/image/image_store.hpp"
+#include "runtime/loop.hpp"
 #include "tests/actors/fakes.hpp"
 
 #include <caf/event_based_actor.hpp>
