@@ -102,6 +102,11 @@ std::span<const column> instance_columns() { return table_of_instances; }
 
 bool wants_state(std::string_view letters) { return letters.find_first_of("46DmMNpuS") != std::string_view::npos; }
 
+void add_summary_to_status(json& instance) {
+  const auto summary = instance.value("/conditions/summary_text"_json_pointer, "");
+  if (!summary.empty()) instance["status"] = text_of(instance, "status") + " (" + summary + ')';
+}
+
 std::string upper_status(const json& instance) { return upper(text_of(instance, "status")); }
 
 std::string kind_of(const json& instance) {

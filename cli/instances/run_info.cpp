@@ -66,6 +66,7 @@ std::string snapshots_text(const json& instance) {
 }
 
 void add_conditions(std::string& out, const json& now) {
+  add(out, "Condition", text_of(now, "summary_text"));
   auto why = text_of(now, "health_message");
   add(out, "Health", text_of(now, "health") + (why.empty() ? "" : " (" + why + ')'));
   add(out, "Restart required for", listed(now, "pending_restart", ", "));

@@ -48,10 +48,13 @@ outcome<void> run_list(const invocation& call) {
   if (letters.empty()) letters = std::string{everywhere ? "e" : ""} + (call.flag("--fast") ? "nsacPt" : usual);
   auto& format = call.text("--format");
   bool whole = format == "json" || format == "yaml" || wants_state(letters) || filter->needs_state();
+  const bool is_for_people = format.empty() || format.starts_with("table") || format.starts_with("compact");
   auto shown = json::array(), first = json::array();
   TRY(each_instance(*on, everywhere, whole ? 2 : 1, [&](json instance) {
     if (first.empty()) first.push_back(instance);
-    if (filter->matches(instance)) shown.push_back(std::move(instance));
+    if (!filter->matches(instance)) return;
+    if (is_for_people) add_summary_to_status(instance);
+    shown.push_back(std::move(instance));
   }));
   if (call.text("--columns").empty() && comes_from_cluster(*on, first)) letters += 'L';
   auto printed = print_list(with_columns, instance_columns(), shown);

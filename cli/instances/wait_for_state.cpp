@@ -46,10 +46,10 @@ outcome<bool> has_condition(const json& instance, const std::string& wanted) {
     return instance.at("status") == "Stopped" && !last.is_null() &&
            (last.at("status") != 0 || !has_word("stop poweroff exit", last.value("cause", "")));
   if (wanted.ends_with("healthy")) {
-    for (const auto* key : {"health.command", "health.tcp", "health.http"})
+    for (const auto* key : {"health.command", "health.exec", "health.tcp", "health.http"})
       if (instance.at("expanded_config").contains(key))
         return now.at("health") == wanted && instance.at("status") != "Frozen";
-    return fail(fault::invalid, "It has no health probe; set health.command, health.tcp or health.http");
+    return fail(fault::invalid, "It has no health probe; set health.command, health.exec, health.tcp or health.http");
   }
   return std::ranges::any_of(now.at("addresses"), [&](const json& one) {
     return wanted == "address" || (one.value("address", "").find(':') != std::string::npos) == (wanted == "ipv6");

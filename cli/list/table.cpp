@@ -37,6 +37,9 @@ bool is_one_of(const std::string_view (&list)[Count], std::string_view word) {
 
 std::string_view colour_of(std::string_view title, std::string_view cell) {
   if (!is_one_of(coloured_columns, title)) return {};
+  // An instance with a condition, such as "RUNNING (UNHEALTHY)".
+  if (cell.starts_with("RUNNING (") || cell.starts_with("READY (") || cell.starts_with("STOPPED ("))
+    return cell.contains("NEEDS RESTART") ? yellow : red;
   for (auto& row : colours)
     if (row.word == cell) return row.code;
   return {};

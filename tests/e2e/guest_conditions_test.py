@@ -140,6 +140,25 @@ class Containers(Guest, RolesTest):
         self.assertEqual((len(self.contexts("restarted")), self.shell("ls /kept").returncode), (1, 0))
         self.must("PATCH", f"/1.0/instances/{self.name}", {"ephemeral": False})
 
+    def test_lists_and_the_overview_show_the_servers_summary(self):
+        def check(summary, listed, status):
+            self.assertEqual(self.conditions()["summary"], summary)
+            self.assertIn(listed, self.daemon.troupe("list", self.name).stdout)
+            self.assertEqual(self.daemon.troupe("list", self.name, "-f", "csv", "-c", "s").stdout, status + "\n")
+            attention = [one["type"] for one in self.daemon.get("/1.0/overview")["attention"] if self.name in one["url"]]
+            self.assertEqual(attention, ["instance-" + summary] if summary else [])
+
+        check("", "RUNNING", "RUNNING")
+        self.configure("security.nesting=true")
+        self.wait("restart-required")
+        check("needs-restart", "RUNNING (NEEDS RESTART)", "RUNNING")
+        self.configure("health.exec=false", "health.interval=1", "health.retries=1", "health.start_period=0")
+        self.wait("unhealthy")
+        check("unhealthy", "RUNNING (UNHEALTHY)", "RUNNING")
+        os.kill(self.pid(), signal.SIGKILL)
+        self.wait("crashed")
+        check("crashed", "STOPPED (CRASHED, SIGNAL 9)", "STOPPED")
+
     def test_a_command_probe_needs_the_permission_to_exec(self):
         editor, url = Identity(self.folder, "editor"), f"/1.0/instances/{self.name}"
         self.group("editors", ("project", "/1.0/projects/default", "viewer"), ("instance", f"{url}?project=default", "can_edit"))

@@ -75,6 +75,8 @@ export interface Instance extends Configured {
     oom_kills: number;
     pending_restart: string[];
     last_exit: { cause: string; status: number; signal: number } | null;
+    summary?: string;
+    summary_text?: string;
   };
 }
 

@@ -30,6 +30,7 @@ const tones: Record<string, string[]> = {
     "Freezing",
     "Frozen",
     "Thawed",
+    "Needs restart",
     "Pending",
     "Cancelling",
     "Evacuated",
@@ -43,6 +44,9 @@ const tones: Record<string, string[]> = {
   ],
   bad: [
     "Start failed",
+    "Crashed",
+    "Restarting",
+    "Unhealthy",
     "Error",
     "Errored",
     "Failure",
@@ -67,7 +71,8 @@ const tones: Record<string, string[]> = {
 };
 
 export function Badge({ text }: { text: string }) {
-  const tone = Object.keys(tones).find((each) => tones[each]?.includes(text)) ?? "calm";
+  const [word = text] = text.split(","); // as in "Crashed, exit 1"
+  const tone = Object.keys(tones).find((each) => tones[each]?.includes(word)) ?? "calm";
   return <span class={`badge ${tone}`}>{statusWord(text)}</span>;
 }
 

@@ -39,7 +39,7 @@ const powers: [Power, LucideIcon, (instance: Instance) => boolean][] = [
   ["start", Play, ({ status }) => status === "Stopped"],
   ["unfreeze", Play, ({ status }) => status === "Frozen"],
   ["restart", RotateCw, runs],
-  ["stop", CirclePower, ({ status }) => status !== "Stopped"],
+  ["stop", CirclePower, ({ status, conditions }) => status !== "Stopped" || conditions?.summary === "restarting"],
   ["freeze", Pause, runs],
 ];
 

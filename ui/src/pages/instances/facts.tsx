@@ -32,9 +32,8 @@ export const processorUse = (all: Measure[]) => rates(all, ({ state }) => state.
 export const rootDisk = (devices: Instance["devices"]) =>
   Object.entries(devices).find(([, { type, path }]) => type === "disk" && path === "/");
 
-/** A stopped instance whose last start has failed says so. */
-export const shownStatus = ({ status, start_error }: Instance) =>
-  status === "Stopped" && start_error ? "Start failed" : status;
+/** The server's summary, such as "Crashed, exit 1", takes the place of the plain status. */
+export const shownStatus = ({ status, conditions }: Instance) => conditions?.summary_text || status;
 
 export const memoryLimit = (instance: Instance) =>
   bytesOf(instance.expanded_config["limits.memory"] ?? (isMachine(instance) ? "1GiB" : ""));
