@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/messaging/actor_fibers.hpp"
 #include "actors/networks/acl_hits.hpp"
 #include "actors/networks/health_checker.hpp"
 #include "actors/networks/host_watch.hpp"
@@ -8,12 +9,11 @@
 #include "actors/networks/networks.hpp"
 #include "actors/networks/repair_loop.hpp"
 #include "actors/networks/service_keeper.hpp"
-
-#include <deque>
+#include "runtime/fiber_mutex.hpp"
 
 namespace troupe {
 
-// The state of a network's actor, for the files that implement it.
+// The state of a network's actor, for the files that implement it. Its requests run on fibers.
 
 struct driven_network {
   managed_network network;
@@ -21,7 +21,6 @@ struct driven_network {
   const network_service* service() const { return driver->service(); }
 };
 using driven_ptr = std::shared_ptr<const driven_network>;
-using when_done = std::function<void(const outcome<void>&)>;
 
 /// When the host's other firewalls are probed next.
 struct firewall_checks {
@@ -55,30 +54,32 @@ struct network_data {
   firewall_checks foreign = {};
 
   std::optional<network_hosts> hosts = {};
-  std::vector<std::function<void()>> when_read = {}; // `hosts`
-  std::multiset<std::string> storing = {};           // the keys of port records that the firewall does not have yet
-  bool changing = false;
-  std::deque<std::function<void()>> changes = {}; // that wait
-  std::vector<when_done> when_refreshed = {};     // by a refresh that is among them
+  fiber_mutex reading_hosts = {};
+  std::multiset<std::string> storing = {}; // the keys of port records that the firewall does not have yet
+
+  fiber_mutex changing = {}; // held during work on the host, so that what is removed does not come back
+  std::shared_ptr<std::optional<outcome<void>>> next_refresh = {}; // the result of the refresh that waits for that
+  actor_fibers fibers{self};
 
   void warn(const warning_kind& kind, const std::string& message) const {
     message.empty() ? resolve_warning(with, kind, id.project, id.url())
                     : raise_warning(with, kind, id.project, id.url(), message);
   }
 };
-using network_ptr = std::shared_ptr<network_data>;
 
 // network_actor.cpp
 
 /// Applies the network's record, and all that depends on it, after the changes that are under way.
-void refresh_network(const network_ptr& me, when_done then);
+outcome<void> refresh_network(network_data& me);
 
 // network_nics.cpp
 
-/// Runs `then` when `hosts` has been read, or cannot be.
-void with_hosts(const network_ptr& me, std::function<void()> then);
-void attach(const network_ptr& me, const attach_nic& request, const reply_promise<host_addresses_reply>& promise);
-void detach(const network_ptr& me, const std::string& key, const when_done& then);
-void forget(const network_ptr& me, const forget_host& request, const reply_promise<void>& promise);
+/// Returns when `hosts` has been read, or cannot be.
+void load_hosts(network_data& me);
+/// Returns the NIC with the addresses that it has got.
+outcome<dhcp_host> attach(network_data& me, const attach_nic& request);
+outcome<void> detach(network_data& me, const std::string& key);
+/// Releases the addresses and names of a deleted instance.
+void forget(network_data& me, const std::string& instance_key);
 
 } // namespace troupe

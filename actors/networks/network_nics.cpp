@@ -1,4 +1,5 @@
 #include "actors/config/instance_nics.hpp"
+#include "actors/messaging/fiber_requests.hpp"
 #include "actors/networks/network_data.hpp"
 #include "actors/records/listener_records.hpp"
 #include "actors/records/mention_index.hpp"
@@ -14,8 +15,6 @@ namespace {
 
 constexpr warning_kind doubled_mac{"Two running instances have one MAC address", schema::Warning::Severity::MODERATE};
 constexpr warning_kind not_given{"Fixed address is not given", schema::Warning::Severity::MODERATE};
-
-using host_promise = reply_promise<host_addresses_reply>;
 
 // The record of a NIC that the network's firewall or BGP must know; nullopt for any other.
 std::optional<std::string> port_record(const attach_nic& request, const dhcp_host& host) {
@@ -39,51 +38,34 @@ std::optional<std::string> port_record(const attach_nic& request, const dhcp_hos
                      }).bytes()};
 }
 
-// The firewall has the change when `then` runs. Most NICs have no record, and wait for nothing here.
-void store_port(const network_ptr& me, const std::string& nic, const std::optional<std::string>& record,
-                const when_done& then) {
-  auto key = status_key(me->id, status_kind::port, nic);
-  if (!record && !me->storing.contains(key) && !me->with.db.read().get(table::network_status, key)) return then({});
-  auto pending = me->storing.insert(key);
-  commit(me->self, me->with, {{}, {{table::network_status, key, record}}},
-         [me, key, pending, then](const outcome<void>& stored) {
-           auto finish = [me, pending, then](const outcome<void>& done) {
-             me->storing.erase(pending);
-             then(done);
-           };
-           if (!stored) return finish(stored);
-           announce_status(me->self, me->with, key);
-           refresh_network(me, finish);
-         });
-}
-
-void finish_attach(const network_ptr& me, const attach_nic& request, const dhcp_host& host,
-                   const host_promise& promise) {
-  me->names->publish();
-  store_port(me, host.key, port_record(request, host), [host, promise](const outcome<void>& done) {
-    done ? promise.deliver(host) : promise.deliver(done.error());
+// The firewall has the change when this returns. Most NICs have no record, and wait for nothing here.
+outcome<void> store_port(network_data& me, const std::string& nic, const std::optional<std::string>& record) {
+  const auto key = status_key(me.id, status_kind::port, nic);
+  if (!record && !me.storing.contains(key) && !me.with.db.read().get(table::network_status, key)) return {};
+  const auto pending = me.storing.insert(key);
+  auto stored = await_commit(me.self, me.with, {.writes = {{table::network_status, key, record}}}).and_then([&] {
+    announce_status(me.self, me.with, key);
+    return refresh_network(me);
   });
+  me.storing.erase(pending);
+  return stored;
 }
 
-void enter_host(const network_ptr& me, const driven_ptr& on, const attach_nic& request, const dhcp_host& host,
-                const host_promise& promise) {
-  auto change = me->hosts ? me->hosts->announce(me->with.db.read(), host)
-                          : outcome<network_hosts::change>{fail(fault::not_found, "Network not found")};
-  if (!change) return promise.deliver(change.error());
-  if (!change->doubled.empty())
-    me->warn(doubled_mac,
-             "NIC " + host.key + " has the same MAC address as " + change->doubled + ", which is also running");
-  on_blocking_thread(
-      me->self, me->with,
-      [on, host, change = std::move(*change)]() -> outcome<dhcp_notice> {
-        TRY(on->driver->attach(on->network, host));
-        return on->service()->change_hosts(on->network, change.remove, change.write);
-      },
-      [me, request, host, promise](outcome<dhcp_notice> done) {
-        if (!done) return promise.deliver(done.error());
-        if (*done == dhcp_notice::sighup) me->served->reload();
-        finish_attach(me, request, host, promise);
-      });
+/// Enters the NIC into `hosts` before its first wait, and then into the files of DHCP and DNS.
+outcome<void> enter_host(network_data& me, const driven_ptr& on, const dhcp_host& host) {
+  if (!me.hosts) return fail(fault::not_found, "Network not found");
+  const auto change = TRY(me.hosts->announce(me.with.db.read(), host));
+  if (!change.doubled.empty())
+    me.warn(doubled_mac,
+            "NIC " + host.key + " has the same MAC address as " + change.doubled + ", which is also running");
+
+  const auto notice = TRY(run_blocking(me.with.blocking, [&]() -> outcome<dhcp_notice> {
+    TRY(on->driver->attach(on->network, host));
+    return on->service()->change_hosts(on->network, change.remove, change.write);
+  }));
+  if (notice == dhcp_notice::sighup) me.served->reload();
+  me.names->publish();
+  return {};
 }
 
 // Addresses that are in use on the network without being in its host entries.
@@ -119,40 +101,34 @@ outcome<void> allocate_address(const network_data& me, const driven_network& on,
   return {};
 }
 
-// Choosing and entering happen in one turn of the actor, so that two NICs never get the same address.
-void allocate_and_enter(const network_ptr& me, const driven_ptr& on, const attach_nic& request,
-                        const host_promise& promise) {
-  if (!me->hosts || (!request->getAllocateIpv4() && !request->getAllocateIpv6()))
-    return enter_host(me, on, request, request.host(), promise);
+outcome<known_addresses> read_known_addresses(const store& db, const driven_network& on, bool reads_instances) {
+  known_addresses known;
+  known.leases = TRY(on.service()->leases(on.network));
+  if (reads_instances) known.configured = configured_addresses(db.read(), on.network.id());
+  if (reads_instances) known.targeted = target_addresses(db.read(), on.network.id());
+  return known;
+}
+
+/// The caller must enter the result without a wait in between, so that two NICs never get the same address.
+outcome<dhcp_host> with_allocated_addresses(network_data& me, const driven_ptr& on, const attach_nic& request) {
+  auto host = request.host();
+  if (!me.hosts || (!request->getAllocateIpv4() && !request->getAllocateIpv6())) return host;
   // Only the NIC's first allocation reads the instances with static addresses.
-  bool first = me->hosts->address_of(request.host().key, AF_INET).empty() &&
-               me->hosts->address_of(request.host().key, AF_INET6).empty();
-  on_blocking_thread(
-      me->self, me->with,
-      [&db = me->with.db, on, first]() -> outcome<known_addresses> {
-        auto leases = on->service()->leases(on->network);
-        if (!leases) return tl::unexpected{leases.error()};
-        known_addresses out{std::move(*leases), {}};
-        if (first) out.configured = configured_addresses(db.read(), on->network.id());
-        if (first) out.targeted = target_addresses(db.read(), on->network.id());
-        return out;
-      },
-      [me, on, request, promise](const outcome<known_addresses>& known) {
-        if (!known) return promise.deliver(known.error());
-        auto host = request.host();
-        outcome<void> done;
-        if (me->hosts && request->getAllocateIpv4()) done = allocate_address(*me, *on, *known, host, AF_INET);
-        if (me->hosts && request->getAllocateIpv6() && done) done = allocate_address(*me, *on, *known, host, AF_INET6);
-        done ? enter_host(me, on, request, host, promise) : promise.deliver(done.error());
-      });
+  const bool is_first =
+      me.hosts->address_of(host.key, AF_INET).empty() && me.hosts->address_of(host.key, AF_INET6).empty();
+  const auto known =
+      TRY(run_blocking(me.with.blocking, [&, &db = me.with.db] { return read_known_addresses(db, *on, is_first); }));
+  if (me.hosts && request->getAllocateIpv4()) TRY(allocate_address(me, *on, known, host, AF_INET));
+  if (me.hosts && request->getAllocateIpv6()) TRY(allocate_address(me, *on, known, host, AF_INET6));
+  return host;
 }
 
 // An address that is not given although somebody asks for it: the record is of an older daemon, or the network was
 // changed since.
-void warn_of_address(const network_ptr& me, const driven_network& on, const dhcp_host& host) {
+void warn_of_address(const network_data& me, const driven_network& on, const dhcp_host& host) {
   for (auto& address : {host.ipv4, host.ipv6})
     if (auto good = on.service()->check_address(on.network, address); !good && good.error().code == fault::invalid)
-      me->warn(not_given, "NIC " + host.key + ": " + good.error().message);
+      me.warn(not_given, "NIC " + host.key + ": " + good.error().message);
 }
 
 // Whether another instance runs with the only NIC there can be. Which one is not everybody's business.
@@ -172,41 +148,28 @@ bool is_taken(const snapshot& records, const std::string& network, const std::st
   return taken;
 }
 
-// Of a network without DHCP and DNS.
-void attach_without_service(const network_ptr& me, const driven_ptr& on, const dhcp_host& host,
-                            const host_promise& promise) {
-  if (on->driver->traits().exclusive && !networks_with_uplink(me->with.db.read(), me->id.name).empty())
-    return promise.deliver(
-        error{fault::in_use, "NIC " + host.key + ": network " + me->id.name + " is the uplink of OVN networks"});
-  if (on->driver->traits().exclusive && is_taken(me->with.db.read(), me->id.name, host.key))
-    return promise.deliver(error{fault::in_use, "NIC " + host.key + ": network " + me->id.name +
-                                                    " supports only one NIC, and another running instance uses it"});
-  on_blocking_thread(
-      me->self, me->with, [on, host] { return on->driver->attach(on->network, host); },
-      [host, promise](const outcome<void>& done) { done ? promise.deliver(host) : promise.deliver(done.error()); });
+// For a network without DHCP and DNS.
+outcome<void> attach_without_service(network_data& me, const driven_ptr& on, const dhcp_host& host) {
+  const auto subject = "NIC " + host.key + ": network " + me.id.name;
+  if (on->driver->traits().exclusive && !networks_with_uplink(me.with.db.read(), me.id.name).empty())
+    return fail(fault::in_use, subject + " is the uplink of OVN networks");
+  if (on->driver->traits().exclusive && is_taken(me.with.db.read(), me.id.name, host.key))
+    return fail(fault::in_use, subject + " supports only one NIC, and another running instance uses it");
+  return run_blocking(me.with.blocking, [&] { return on->driver->attach(on->network, host); });
 }
 
-// Somebody may have got the address by DHCP meanwhile.
-void attach_to_service(const network_ptr& me, const attach_nic& request, const host_promise& promise) {
-  auto host = request.host();
-  auto on = me->now;
-  if (!on) return promise.deliver(error{fault::not_found, "Network not found"});
-  if (!on->service()) return attach_without_service(me, on, host, promise);
-  if (host.ipv4.empty() && host.ipv6.empty()) return allocate_and_enter(me, on, request, promise);
+// Another NIC may have got the static address by DHCP meanwhile.
+outcome<void> free_static_addresses(network_data& me, const driven_ptr& on, const dhcp_host& host) {
+  if (host.ipv4.empty() && host.ipv6.empty()) return {};
   warn_of_address(me, *on, host);
-  on_blocking_thread(
-      me->self, me->with, [on, host] { return on->service()->lease_holder(on->network, host); },
-      [me, on, request, promise](outcome<std::string> holder) {
-        if (!holder || holder->empty()) return allocate_and_enter(me, on, request, promise);
-        if (me->hosts && me->hosts->is_up(me->with.db.read(), *holder))
-          return promise.deliver(error{
-              fault::in_use,
-              "NIC " + request.host().key +
-                  ": its static address is in use by another instance that is running and has a DHCP lease for it"});
-        on_blocking_thread(
-            me->self, me->with, [on, mac = *holder] { return on->service()->release(on->network, mac); },
-            [me, on, request, promise](const outcome<void>&) { allocate_and_enter(me, on, request, promise); });
-      });
+  const auto holder = run_blocking(me.with.blocking, [&] { return on->service()->lease_holder(on->network, host); });
+  if (!holder || holder->empty()) return {};
+  if (me.hosts && me.hosts->is_up(me.with.db.read(), *holder))
+    return fail(fault::in_use,
+                "NIC " + host.key +
+                    ": its static address is in use by another instance that is running and has a DHCP lease for it");
+  static_cast<void>(run_blocking(me.with.blocking, [&] { return on->service()->release(on->network, *holder); }));
+  return {};
 }
 
 outcome<void> remove_hosts(const driven_network& on, const std::vector<dhcp_host>& gone) {
@@ -219,43 +182,33 @@ outcome<void> remove_hosts(const driven_network& on, const std::vector<dhcp_host
 }
 
 // A NIC that has come back meanwhile may have lost its new entry.
-void enter_returned(const network_ptr& me, const std::vector<dhcp_host>& gone, const when_done& then) {
+outcome<void> enter_returned(network_data& me, const std::vector<dhcp_host>& gone) {
   std::vector<dhcp_host> returned;
-  for (auto& host : gone)
-    if (auto now = me->hosts ? me->hosts->find(host.key) : std::nullopt) returned.push_back(*now);
-  if (returned.empty() || !me->now) return then({});
-  on_blocking_thread(
-      me->self, me->with,
-      [on = me->now, returned] {
-        return on->service()->change_hosts(on->network, {}, returned).map([](dhcp_notice) {});
-      },
-      then);
-}
-
-/// Releases the addresses and names of NICs that `me->hosts` has just forgotten.
-void release_hosts(const network_ptr& me, const std::vector<dhcp_host>& gone, const when_done& then) {
-  auto removed = [me, gone, then](const outcome<void>& done) {
-    enter_returned(me, gone, [me, done, then](const outcome<void>& entered) {
-      me->served->reload();
-      me->names->publish();
-      then(done ? entered : done);
-    });
-  };
-  on_blocking_thread(
-      me->self, me->with, [on = me->now, gone] { return remove_hosts(*on, gone); }, removed);
-}
-
-void release_departed(const network_ptr& me, const std::vector<dhcp_host>& gone) {
-  release_hosts(me, gone, [me](const outcome<void>& done) {
-    if (!done) log().warn("Network {}: {}", me->id.name, done.error().message);
+  for (const auto& host : gone)
+    if (const auto now = me.hosts ? me.hosts->find(host.key) : std::nullopt) returned.push_back(*now);
+  if (returned.empty() || !me.now) return {};
+  return run_blocking(me.with.blocking, [&returned, on = me.now] {
+    return on->service()->change_hosts(on->network, {}, returned).map([](dhcp_notice) {});
   });
 }
 
+void warn_in_log(const network_data& me, const outcome<void>& done) {
+  if (!done) log().warn("Network {}: {}", me.id.name, done.error().message);
+}
+
+/// Releases the addresses and names of NICs that `me.hosts` has just forgotten.
+void release_hosts(network_data& me, const std::vector<dhcp_host>& gone) {
+  warn_in_log(me, run_blocking(me.with.blocking, [&gone, on = me.now] { return remove_hosts(*on, gone); }));
+  warn_in_log(me, enter_returned(me, gone));
+  me.served->reload();
+  me.names->publish();
+}
+
 // The NIC is detached. It keeps its entry while its instance is only stopped.
-void forget_if_left(const network_ptr& me, const std::string& key) {
-  if (!me->hosts || !me->now || !me->hosts->find(key) || !has_left_network(me->with.db.read(), me->id, key, false))
-    return;
-  release_departed(me, me->hosts->forget_nic(key));
+void forget_if_left(network_data& me, const std::string& key) {
+  load_hosts(me);
+  if (me.hosts && me.now && me.hosts->find(key) && has_left_network(me.with.db.read(), me.id, key, false))
+    release_hosts(me, me.hosts->forget_nic(key));
 }
 
 struct stored_hosts {
@@ -274,51 +227,58 @@ outcome<stored_hosts> read_hosts(const store& db, const driven_network& on) {
 
 } // namespace
 
-// What is written of its NICs is read once; that also removes what a killed daemon had not written whole.
-void with_hosts(const network_ptr& me, std::function<void()> then) {
-  if (me->hosts || !me->now || !me->now->service()) return then();
-  me->when_read.push_back(std::move(then));
-  if (me->when_read.size() > 1) return;
-  on_blocking_thread(
-      me->self, me->with, [&db = me->with.db, on = me->now] { return read_hosts(db, *on); },
-      [me](outcome<stored_hosts> read) {
-        if (!read) log().error("Network {}: {}", me->id.name, read.error().message);
-        if (me->now) me->hosts = read ? std::move(read->present) : network_hosts{}; // else it is gone by now
-        if (me->now && read && !read->left.empty()) release_departed(me, read->left);
-        for (auto& next : std::exchange(me->when_read, {})) next();
-      });
+// The files are read once. That also removes what a killed daemon had not written completely.
+void load_hosts(network_data& me) {
+  const auto locked = me.reading_hosts.lock(); // it also keeps the waiting requests in their order
+  if (me.hosts || !me.now || me.now->service() == nullptr) return;
+  auto stored = run_blocking(me.with.blocking, [&db = me.with.db, on = me.now] { return read_hosts(db, *on); });
+  if (!stored) log().error("Network {}: {}", me.id.name, stored.error().message);
+  if (!me.now) return; // it was removed meanwhile
+  me.hosts = stored ? std::move(stored->present) : network_hosts{};
+  if (stored && !stored->left.empty()) me.fibers.run([&me, left = stored->left] { release_hosts(me, left); });
 }
 
-void attach(const network_ptr& me, const attach_nic& request, const reply_promise<host_addresses_reply>& promise) {
-  with_hosts(me, [me, request, promise] { attach_to_service(me, request, promise); });
+outcome<dhcp_host> attach(network_data& me, const attach_nic& request) {
+  load_hosts(me);
+  const auto on = me.now;
+  if (!on) return fail(fault::not_found, "Network not found");
+  if (on->service() == nullptr) {
+    TRY(attach_without_service(me, on, request.host()));
+    return request.host();
+  }
+
+  TRY(free_static_addresses(me, on, request.host()));
+  auto host = TRY(with_allocated_addresses(me, on, request));
+  TRY(enter_host(me, on, host));
+  TRY(store_port(me, host.key, port_record(request, host)));
+  return host;
 }
 
-void detach(const network_ptr& me, const std::string& key, const when_done& then) {
-  store_port(me, key, std::nullopt, [me, key, on = me->now, then](const outcome<void>& removed) {
-    if (!removed || !on) return then(removed);
-    // The host would else send the health checks of a UDP port into the void, and take the silence for health.
-    bool may_be_backend = me->hosts && me->applied && (!me->applied->listeners.empty() || !me->applied->peers.empty());
-    auto work = [on, key, link = me->link_index,
-                 hwaddr = may_be_backend ? me->hosts->hwaddr_of(key) : ""]() -> outcome<void> {
-      TRY(on->driver->detach(on->network, key));
-      return hwaddr.empty() ? outcome<void>{} : forget_neighbor(link, hwaddr);
-    };
-    on_blocking_thread(me->self, me->with, work, then);
+outcome<void> detach(network_data& me, const std::string& key) {
+  const auto on = me.now;
+  // The host would otherwise send the health checks of a UDP port into the void, and take the silence for health.
+  const bool may_be_backend = me.hosts && me.applied && (!me.applied->listeners.empty() || !me.applied->peers.empty());
+  const auto hwaddr = may_be_backend ? me.hosts->hwaddr_of(key) : "";
+  me.fibers.run([&me, key] { forget_if_left(me, key); });
+
+  TRY(store_port(me, key, std::nullopt));
+  if (!on) return {};
+  return run_blocking(me.with.blocking, [&, link = me.link_index]() -> outcome<void> {
+    TRY(on->driver->detach(on->network, key));
+    return hwaddr.empty() ? outcome<void>{} : forget_neighbor(link, hwaddr);
   });
-  with_hosts(me, [me, key] { forget_if_left(me, key); });
 }
 
-void forget(const network_ptr& me, const forget_host& request, const reply_promise<void>& promise) {
-  auto gone = me->hosts ? me->hosts->forget(request->getKey()) : std::vector<dhcp_host>{};
-  if (gone.empty()) return promise.deliver();
+void forget(network_data& me, const std::string& instance_key) {
+  load_hosts(me);
+  const auto gone = me.hosts ? me.hosts->forget(instance_key) : std::vector<dhcp_host>{};
+  if (gone.empty()) return;
+  release_hosts(me, gone);
   // A stop does not wait for its NICs to leave the firewall. A deletion does, because it frees their addresses.
-  auto left = std::make_shared<size_t>(gone.size() + 1);
-  auto one_done = [me, left, promise](const outcome<void>& done) {
-    if (!done) log().warn("Network {}: {}", me->id.name, done.error().message);
-    if (--*left == 0) promise.deliver();
-  };
-  for (auto& host : gone) store_port(me, host.key, std::nullopt, one_done);
-  release_hosts(me, gone, one_done);
+  for (const auto& host : gone) {
+    const bool has_returned = me.hosts && me.hosts->find(host.key);
+    if (!has_returned) warn_in_log(me, store_port(me, host.key, std::nullopt));
+  }
 }
 
 } // namespace troupe
