@@ -1,4 +1,4 @@
-#include "actors/messaging/commit.hpp"
+#include "actors/messaging/fiber_requests.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/records/location.hpp"
 #include "actors/storage/image_replicas.hpp"
@@ -21,43 +21,20 @@
 namespace troupe {
 namespace {
 
-void load_image(const pool_ptr& me, const std::string& fingerprint);
-
-void answer_waiters(const pool_ptr& me, const std::string& fingerprint, const outcome<void>& result) {
-  auto load = me->loading.extract(fingerprint);
-  for (auto& waiter : load.mapped().waiters) waiter.then(result);
-}
-
-void loaded(const pool_ptr& me, const std::string& fingerprint, const outcome<void>& result) {
-  auto& load = me->loading[fingerprint];
-  if (!result && load.stop->cancelled() && !load.waiters.empty()) { // a waiter came after the cancellation
-    load.stop = std::make_shared<cancel_token>();
-    return load_image(me, fingerprint);
-  }
-  auto key = me->name + "/image/" + fingerprint;
-  if (!result || me->with.db.read().get(table::image_volumes, key)) return answer_waiters(me, fingerprint, result);
-  batch change;
-  change.writes.push_back(
-      put(table::image_volumes, key, image_volume_record(me->with.db.read(), me->name, fingerprint)));
-  commit(me->self, me->with, change,
-         [me, fingerprint](const outcome<void>& done) { answer_waiters(me, fingerprint, done); });
-}
-
 // Every operation that waits sees how far it is.
-progress_sink report_to(const pool_ptr& me, const std::string& fingerprint) {
-  auto tell = [me, fingerprint](uint64_t done, uint64_t total, uint64_t percent) {
-    auto load = me->loading.find(fingerprint);
-    if (load == me->loading.end()) return;
-    for (auto& waiter : load->second.waiters)
-      send(me->self, me->with.find(role::operations),
-           operation_progress{waiter.operation, "create_instance_from_image_unpack_progress",
-                              "Unpack: " + std::to_string(percent) + "%", "bytes", done, total});
-  };
-  return [tell, pool = caf::actor_cast<caf::actor>(me->self), last = uint64_t{101}](uint64_t done,
-                                                                                    uint64_t total) mutable {
-    auto percent = total ? done * 100 / total : 0;
-    if (percent == std::exchange(last, percent)) return;
-    post(pool, resume{[tell, done, total, percent] { tell(done, total, percent); }});
+progress_sink report_to(pool_data& me, const std::string& fingerprint) {
+  const auto report = me.fibers.callback<uint64_t, uint64_t>([&me, fingerprint](uint64_t done, uint64_t total) {
+    const auto load = me.loading.find(fingerprint);
+    if (load == me.loading.end()) return;
+    const auto shown = "Unpack: " + std::to_string(total > 0 ? done * 100 / total : 0) + "%";
+    for (const auto& waiter : load->second.waiters)
+      send(me.self, me.with.find(role::operations),
+           operation_progress{waiter.operation, "create_instance_from_image_unpack_progress", shown, "bytes", done,
+                              total});
+  });
+  return [report, last_percent = uint64_t{101}](uint64_t done, uint64_t total) mutable {
+    const auto percent = total > 0 ? done * 100 / total : 0;
+    if (percent != std::exchange(last_percent, percent)) report(done, total);
   };
 }
 
@@ -103,21 +80,40 @@ outcome<void> unpack_image(services& with, storage_driver& driver, const stored_
   return driver.seal_volume(id);
 }
 
-void load_image(const pool_ptr& me, const std::string& fingerprint) {
-  auto records = me->with.db.read();
-  auto projects = projects_with_image(records, fingerprint);
-  auto image = projects.empty()
-                   ? std::nullopt
-                   : load<schema::ImageSpec>(records, table::images, in_project(projects.front(), fingerprint));
-  if (!image) return answer_waiters(me, fingerprint, fail(fault::not_found, "Image not found"));
-  auto stored = image->read([&](auto i) {
-    return stored_image{fingerprint, i.getSplit(), i.getType() == schema::InstanceType::VIRTUAL_MACHINE};
-  });
-  on_pool_thread(
-      me,
-      [driver = me->driver, &with = me->with, stored, stop = me->loading[fingerprint].stop,
-       sink = report_to(me, fingerprint)] { return unpack_image(with, *driver, stored, sink, stop.get()); },
-      [me, fingerprint](const outcome<void>& result) { loaded(me, fingerprint, result); });
+outcome<stored_image> find_stored_image(const snapshot& records, const std::string& fingerprint) {
+  const auto projects = projects_with_image(records, fingerprint);
+  const auto record = projects.empty()
+                          ? std::nullopt
+                          : load<schema::ImageSpec>(records, table::images, in_project(projects.front(), fingerprint));
+  if (!record) return fail(fault::not_found, "Image not found");
+  const auto image = record->view();
+  return stored_image{fingerprint, image->getSplit(), image->getType() == schema::InstanceType::VIRTUAL_MACHINE};
+}
+
+outcome<void> unpack_and_record(pool_data& me, const std::string& fingerprint) {
+  auto& load = me.loading.at(fingerprint);
+  while (true) {
+    const auto image = TRY(find_stored_image(me.with.db.read(), fingerprint));
+    const auto unpacked = on_pool_thread(
+        me, [&image, driver = me.driver, &services = me.with, stop = load.stop, progress = report_to(me, fingerprint)] {
+          return unpack_image(services, *driver, image, progress, stop.get());
+        });
+    if (unpacked) break;
+    if (!load.stop->cancelled() || load.waiters.empty()) return unpacked;
+    load.stop = std::make_shared<cancel_token>(); // a waiter has come after the cancellation
+  }
+
+  const auto key = me.name + "/image/" + fingerprint;
+  if (me.with.db.read().get(table::image_volumes, key)) return {};
+  const auto record = image_volume_record(me.with.db.read(), me.name, fingerprint);
+  return await_commit(me.self, me.with, {.writes = {put(table::image_volumes, key, record)}});
+}
+
+void load_image(pool_data& me, const std::string& fingerprint) {
+  const auto loaded = unpack_and_record(me, fingerprint);
+  const auto load = me.loading.extract(fingerprint);
+  check_invariant(!load.empty(), "an image is being loaded until its waiters have their answer");
+  for (const auto& waiter : load.mapped().waiters) waiter.result(loaded);
 }
 
 } // namespace
@@ -140,22 +136,23 @@ bool is_unpacked(const pool_data& me, const std::string& fingerprint) {
          me.with.db.read().get(table::image_volumes, me.name + "/image/" + fingerprint);
 }
 
-void with_image(const pool_ptr& me, const std::string& fingerprint, const std::string& operation,
-                std::function<void(outcome<void>)> then) {
-  bool first = !me->loading.count(fingerprint);
-  me->loading[fingerprint].waiters.push_back({operation, std::move(then)});
-  if (first) load_image(me, fingerprint);
+outcome<void> await_image(pool_data& me, const std::string& fingerprint, const std::string& operation) {
+  const bool is_first = !me.loading.contains(fingerprint);
+  const image_load::waiter waiter{operation};
+  me.loading[fingerprint].waiters.push_back(waiter);
+  if (is_first) me.fibers.run([&me, fingerprint] { load_image(me, fingerprint); });
+  return waiter.result.get();
 }
 
-void stop_waiting_for_image(const pool_ptr& me, const std::string& operation) {
-  for (auto& [fingerprint, load] : me->loading) {
+void stop_waiting_for_image(pool_data& me, const std::string& operation) {
+  for (auto& [fingerprint, load] : me.loading) {
     auto mine = [&](const image_load::waiter& waiter) { return waiter.operation == operation; };
     auto at = std::find_if(load.waiters.begin(), load.waiters.end(), mine);
     if (at == load.waiters.end()) continue;
-    auto then = std::move(at->then);
+    const auto result = at->result;
     load.waiters.erase(at);
     if (load.waiters.empty()) load.stop->cancel();
-    return then(fail(fault::cancelled, "The operation was cancelled"));
+    return result(fail(fault::cancelled, "The operation was cancelled"));
   }
 }
 
@@ -168,21 +165,14 @@ outcome<void> sweep_images(const store& db, const std::string& pool, storage_dri
   return {};
 }
 
-void unload_image(const pool_ptr& me, const std::string& fingerprint, const step_promise& promise) {
+outcome<void> unload_image(pool_data& me, const std::string& fingerprint) {
   // Completed late, it may meet a new import of the same image.
-  if (me->loading.count(fingerprint) || !projects_with_image(me->with.db.read(), fingerprint).empty())
-    return answer_step(promise, {});
-  on_pool_thread(
-      me,
-      [driver = me->driver, fingerprint]() -> outcome<void> {
-        auto done = driver->destroy_volume({"images", fingerprint});
-        if (!done && done.error().code == fault::in_use) return {};
-        return done;
-      },
-      [me, promise](const outcome<void>& done) {
-        answer_step(promise, done);
-        empty_trash(me);
-      });
+  if (me.loading.contains(fingerprint) || !projects_with_image(me.with.db.read(), fingerprint).empty()) return {};
+  const auto destroyed = on_pool_thread(me, [&, driver = me.driver] {
+    return driver->destroy_volume({"images", fingerprint});
+  });
+  empty_trash(me);
+  return !destroyed && destroyed.error().code == fault::in_use ? outcome<void>{} : destroyed;
 }
 
 } // namespace troupe

@@ -35,44 +35,42 @@ constexpr trouble_row trouble_rows[] = {
 
 std::string url_of_pool(const std::string& name) { return "/1.0/storage-pools/" + name; }
 
-void report_health(const pool_ptr& me, const pool_health& now) {
+void report_health(pool_data& me, const pool_health& now) {
   batch change;
   auto emit = [&](std::string_view action, const config_map& context) {
     if (!action.empty())
       change.events.push_back(
-          lifecycle_event(header{}, "storage-pool", me->name, action, url_of_pool(me->name), context));
+          lifecycle_event(header{}, "storage-pool", me.name, action, url_of_pool(me.name), context));
   };
   for (auto& [trouble, warning, begins, ends] : trouble_rows) {
-    auto was = me->troubles.find(trouble);
+    auto was = me.troubles.find(trouble);
     auto is = now.troubles.find(trouble);
-    bool had = was != me->troubles.end(), has = is != now.troubles.end();
+    bool had = was != me.troubles.end(), has = is != now.troubles.end();
     if (has && (!had || was->second != is->second))
-      raise_warning(me->with, warning, "", url_of_pool(me->name), is->second);
-    if (!has && (had || !me->was_checked)) resolve_warning(me->with, warning, "", url_of_pool(me->name));
+      raise_warning(me.with, warning, "", url_of_pool(me.name), is->second);
+    if (!has && (had || !me.was_checked)) resolve_warning(me.with, warning, "", url_of_pool(me.name));
     if (has != had) emit(has ? begins : ends, has ? config_map{{"reason", is->second}} : config_map{});
   }
   for (const auto& repair : now.repairs) emit("storage-pool-repaired", {{"change", repair}});
   if (!now.grew.empty()) emit("storage-pool-grown", {{"change", now.grew}});
-  if (!change.events.empty()) propose_quietly(me->self, me->with, change);
-  me->troubles = now.troubles;
-  me->with.pools->set_available(me->name, !now.troubles.contains(pool_trouble::unavailable));
-  me->with.ready->note_change();
+  if (!change.events.empty()) propose_quietly(me.self, me.with, change);
+  me.troubles = now.troubles;
+  me.with.pools->set_available(me.name, !now.troubles.contains(pool_trouble::unavailable));
+  me.with.ready->note_change();
 }
 
 bool needs_opening(const std::map<pool_trouble, std::string>& troubles) {
   return troubles.contains(pool_trouble::unavailable) || troubles.contains(pool_trouble::read_only);
 }
 
-void check_later(const pool_ptr& me) {
-  bool is_down = needs_opening(me->troubles);
-  me->retry_after =
-      is_down ? std::clamp(me->retry_after * 2, first_pool_retry, last_pool_retry) : std::chrono::seconds{0};
-  if (!is_down && !me->driver->traits().mounts) return; // a request that fails starts the next check
-  send_later(me->self, is_down ? me->retry_after : watch_interval,
-             resume{[weak = std::weak_ptr{me}, number = me->checks] {
-               if (auto pool = weak.lock(); pool && pool->checks == number)
-                 check_pool(pool, needs_opening(pool->troubles));
-             }});
+void check_later(pool_data& me) {
+  bool is_down = needs_opening(me.troubles);
+  me.retry_after =
+      is_down ? std::clamp(me.retry_after * 2, first_pool_retry, last_pool_retry) : std::chrono::seconds{0};
+  if (!is_down && !me.driver->traits().mounts) return; // a request that fails starts the next check
+  me.fibers.start_after(is_down ? me.retry_after : watch_interval, [&me, number = me.checks] {
+    if (me.checks == number) start_pool_check(me, needs_opening(me.troubles));
+  });
 }
 
 struct pool_check {
@@ -80,69 +78,68 @@ struct pool_check {
   pool_health health;
 };
 
+pool_check inspect_pool(const store& db, const std::string& name, storage_driver& driver, bool opens, bool sweeps) {
+  pool_check checked{opens ? driver.open() : outcome<void>{}, {}};
+  if (const auto swept = checked.opened && sweeps ? sweep_images(db, name, driver) : outcome<void>{}; !swept)
+    log().warn("Pool {}: left-over image volumes could not be found: {}", name, swept.error().message);
+  checked.health = driver.check();
+  if (!checked.opened && !checked.health.troubles.contains(pool_trouble::read_only))
+    checked.health.troubles[pool_trouble::unavailable] = checked.opened.error().message;
+  return checked;
+}
+
+void empty_trash_once(pool_data& me) {
+  const auto emptied = on_pool_thread(me, [driver = me.driver] { return driver->empty_trash(); });
+  if (emptied && std::exchange(me.has_stuck_trash, false))
+    resolve_warning(me.with, stuck_trash, "", url_of_pool(me.name));
+  const bool is_stuck = !emptied && emptied.error().code != fault::wrong_state; // otherwise the pool is unavailable
+  if (!is_stuck || std::exchange(me.has_stuck_trash, true)) return;
+  log().warn("Pool {}: its trash could not be emptied: {}", me.name, emptied.error().message);
+  raise_warning(me.with, stuck_trash, "", url_of_pool(me.name), emptied.error().message);
+}
+
 } // namespace
 
-void empty_trash(const pool_ptr& me) {
-  if (std::exchange(me->emptying, true)) {
-    me->empty_again = true;
-    return;
-  }
-  on_pool_thread(
-      me, [driver = me->driver] { return driver->empty_trash(); },
-      [me](const outcome<void>& done) {
-        me->emptying = false;
-        bool is_stuck = !done && done.error().code != fault::wrong_state; // else the pool is unavailable
-        if (is_stuck && !me->has_stuck_trash) {
-          log().warn("Pool {}: its trash could not be emptied: {}", me->name, done.error().message);
-          raise_warning(me->with, stuck_trash, "", url_of_pool(me->name), done.error().message);
-        }
-        if (done && me->has_stuck_trash) resolve_warning(me->with, stuck_trash, "", url_of_pool(me->name));
-        me->has_stuck_trash = is_stuck || (!done && me->has_stuck_trash);
-        if (std::exchange(me->empty_again, false)) empty_trash(me);
-      });
+void empty_trash(pool_data& me) {
+  me.empty_again = true;
+  if (std::exchange(me.emptying, true)) return;
+  me.fibers.run([&me] {
+    while (std::exchange(me.empty_again, false)) empty_trash_once(me);
+    me.emptying = false;
+  });
 }
 
-void checkpoint_later(const pool_ptr& me) {
-  if (std::exchange(me->is_checkpoint_due, true)) return;
-  send_later(me->self, checkpoint_delay, resume{[weak = std::weak_ptr{me}] {
-               auto pool = weak.lock();
-               if (!pool) return;
-               pool->is_checkpoint_due = false;
-               on_pool_thread(
-                   pool, [driver = pool->driver] { return driver->checkpoint(); },
-                   [name = pool->name](const outcome<void>& done) {
-                     if (!done) log().warn("Pool {}: the checkpoint failed: {}", name, done.error().message);
-                   });
-             }});
+void checkpoint_later(pool_data& me) {
+  if (std::exchange(me.is_checkpoint_due, true)) return;
+  me.fibers.start_after(checkpoint_delay, [&me] {
+    me.is_checkpoint_due = false;
+    if (const auto done = on_pool_thread(me, [driver = me.driver] { return driver->checkpoint(); }); !done)
+      log().warn("Pool {}: the checkpoint failed: {}", me.name, done.error().message);
+  });
 }
 
-// Images are swept only before the actor serves its first request: later, one may be in the middle of its unpacking.
-void check_pool(const pool_ptr& me, bool opens, const std::function<void(const outcome<void>&)>& then) {
-  if (!opens && needs_opening(me->troubles)) return; // it would postpone the next attempt to open the pool
-  if (std::exchange(me->is_checking, true)) return;
-  ++me->checks;
-  on_pool_thread(
-      me,
-      [driver = me->driver, &db = me->with.db, name = me->name, opens,
-       sweeps = !me->was_checked && !is_released(me->with, me->name)]() -> outcome<pool_check> {
-        pool_check out{opens ? driver->open() : outcome<void>{}, {}};
-        if (auto swept = out.opened && sweeps ? sweep_images(db, name, *driver) : outcome<void>{}; !swept)
-          log().warn("Pool {}: left-over image volumes could not be found: {}", name, swept.error().message);
-        out.health = driver->check();
-        if (!out.opened && !out.health.troubles.contains(pool_trouble::read_only))
-          out.health.troubles[pool_trouble::unavailable] = out.opened.error().message;
-        return out;
-      },
-      [me, then](const outcome<pool_check>& checked) {
-        me->is_checking = false;
-        bool was_down = !me->was_checked || needs_opening(me->troubles);
-        if (!me->was_checked) resolve_warning(me->with, stuck_trash, "", url_of_pool(me->name));
-        if (checked) report_health(me, checked->health);
-        me->was_checked = true;
-        if (checked && !needs_opening(me->troubles) && (was_down || checked->health.needs_tidying)) empty_trash(me);
-        check_later(me);
-        if (then) then(checked.and_then([](const pool_check& result) { return result.opened; }));
+void start_pool_check(pool_data& me, bool opens) {
+  if (!opens && needs_opening(me.troubles)) return; // it would postpone the next attempt to open the pool
+  if (!me.checking.is_locked()) me.fibers.run([&me, opens] { static_cast<void>(check_pool(me, opens)); });
+}
+
+outcome<void> check_pool(pool_data& me, bool opens) {
+  const auto locked = me.checking.lock();
+  ++me.checks;
+  // Images are swept only before the actor serves its first request: later, one may be in the middle of its unpacking.
+  const bool sweeps = !me.was_checked && !is_released(me.with, me.name);
+  const auto checked =
+      on_pool_thread(me, [=, &db = me.with.db, name = me.name, driver = me.driver]() -> outcome<pool_check> {
+        return inspect_pool(db, name, *driver, opens, sweeps);
       });
+
+  const bool was_down = !me.was_checked || needs_opening(me.troubles);
+  if (!me.was_checked) resolve_warning(me.with, stuck_trash, "", url_of_pool(me.name));
+  if (checked) report_health(me, checked->health);
+  me.was_checked = true;
+  if (checked && !needs_opening(me.troubles) && (was_down || checked->health.needs_tidying)) empty_trash(me);
+  check_later(me);
+  return checked.and_then([](const pool_check& result) { return result.opened; });
 }
 
 std::optional<error> unavailability(const pool_data& me) {
