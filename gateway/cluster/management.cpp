@@ -1,7 +1,6 @@
 #include "gateway/cluster/management.hpp"
 
 #include "actors/access/certificates.hpp"
-#include "actors/cloud/cloud_records.hpp"
 #include "actors/cluster/health.hpp"
 #include "actors/cluster/invitations.hpp"
 #include "actors/cluster/job_requests.hpp"
@@ -11,10 +10,8 @@
 #include "actors/cluster/moves.hpp"
 #include "actors/daemon/server.hpp"
 #include "actors/messaging/member_requests.hpp"
-#include "actors/messaging/settle_store.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
-#include "actors/records/lost_member.hpp"
 #include "actors/records/member_parts.hpp"
 #include "actors/records/names.hpp"
 #include "actors/storage/pools.hpp"
@@ -23,6 +20,7 @@
 #include "gateway/cluster/cluster_door.hpp"
 #include "gateway/cluster/cluster_restore.hpp"
 #include "gateway/cluster/entering.hpp"
+#include "gateway/cluster/member_removal.hpp"
 #include "gateway/trust/door.hpp"
 #include "messages/json_read.hpp"
 #include "messages/message_copy.hpp"
@@ -41,12 +39,6 @@ void fill_scores(schema::Placement::Candidate::Builder into, const load_scores& 
   into.setMemory(tenths(scores.memory));
   into.setCpu(tenths(scores.cpu));
   into.setDisk(tenths(scores.disk));
-}
-
-// It would find out by itself within seconds; told so, it can join again at once.
-void bid_farewell(const services& with, const member_facts& gone, const cluster_management::done& then) {
-  if (!gone.online || !is_clustered(with.db.read())) return then({});
-  with.cluster->network()->bid_farewell(gone, [then] { then({}); });
 }
 
 // Keys that all members share are refused when the part is stored, with a message of their own.
@@ -113,47 +105,9 @@ void cluster_management::change(change_plan plan, const done& then) const {
 }
 
 void cluster_management::remove_member(const std::string& name, bool force, const done& then) const {
-  auto member = member_named(with.db.read(), name);
-  if (!member) return then(tl::unexpected{member.error()});
-  if (auto share = cloud::find_assignment(with.db.read(), member->id); share && !share->released && member->online)
-    return then(
-        fail(fault::in_use, "Cluster member \"" + name + "\" is part of the cloud; use \"troupe cloud remove\""));
-  auto gone = [it = *this, member = *member, then](const outcome<void>& result) {
-    result ? bid_farewell(it.with, member, then) : then(result);
-  };
-  bool is_self = member->id == own_member(with.db.read());
-  auto marked = [it = *this, gone, is_self, id = member->id](const outcome<void>& result) {
-    if (result) return ask_through<void>(it.door, it.with, role::members, gone, await_departure{id});
-    // A member that removes itself may be out before it has heard that its change was made.
-    auto settled = [it, gone, result, is_self](const outcome<void>&) {
-      gone(is_self && !is_clustered(it.with.db.read()) ? outcome<void>{} : result);
-    };
-    ask_through<void>(it.door, it.with, role::store, settled, settle_store{});
-  };
-  auto remove = [it = *this, id = member->id, name, force, marked](const outcome<void>&) {
-    auto plan = [asked = it.head, name, force](const snapshot& records) {
-      return plan_member_removal(records, *asked, name, force);
-    };
-    it.change(plan, [it, id, plan, marked](const outcome<void>& result) {
-      auto now = find_member(it.with.db.read(), id);
-      result&& now && now->state != member_state::LEAVING ? it.change(plan, marked) : marked(result);
-    });
-  };
-  if (!force || member->online) return remove({});
-  // The first of two commits shuts the member out, so it could not make the second itself.
-  if (is_self) return then(fail(fault::wrong_state, "This member counts as offline; remove it on another member"));
-  if (auto plan = plan_member_removal(with.db.read(), *head, name, force); !plan && plan.error().code != fault::in_use)
-    return then(tl::unexpected{plan.error()});
-  auto rescued = [it = *this, member = *member, remove, then](const outcome<void>& result) {
-    auto moved = result ? result : check_survivors_have_moved(it.with.db.read(), member);
-    moved ? remove({}) : then(fail(moved.error().code, result.error().message + ". " + moved.error().message));
-  };
-  auto rescuing = [it = *this, rescued, then](const outcome<operation_record>& begun) {
-    if (!begun) return (begun.error().code == fault::busy ? then : done{rescued})(tl::unexpected{begun.error()});
-    run_through(it.door, it.with, role::operations, find_operation{id_of(*begun)}, rescued);
-  };
-  ask_through<operation_record>(door, with, role::moves, rescuing,
-                                heal_member{member->id, heal_member::cause::removal, head});
+  run_in_door(door, with, [request = *this, name, force, then](caf::event_based_actor* actor) {
+    then(member_removal{actor, request.with, request.head, name, force}.run());
+  });
 }
 
 void cluster_management::health(const std::function<void(const outcome<message<schema::ClusterHealth>>&)>& then) const {

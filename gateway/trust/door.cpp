@@ -1,5 +1,6 @@
 #include "gateway/trust/door.hpp"
 
+#include "actors/messaging/actor_fibers.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "runtime/actor_error.hpp"
@@ -9,6 +10,10 @@
 
 namespace troupe {
 namespace {
+
+struct fiber_work {
+  std::function<void(caf::event_based_actor* actor)> run;
+};
 
 std::string user_name(uint32_t uid) {
   if (uid == 0) return "root";
@@ -22,7 +27,14 @@ std::string user_name(uint32_t uid) {
 } // namespace
 
 caf::behavior door(caf::event_based_actor* self, services&) {
-  return handlers{[self](const door_work& work) { work.run(self); }};
+  const auto fibers = std::make_shared<actor_fibers>(self);
+  return handlers{[self](const door_work& work) { work.run(self); },
+                  [self, fibers](const fiber_work& work) { fibers->run([self, work] { work.run(self); }); },
+                  [](const resume& continuation) { continuation.run(); }};
+}
+
+void run_in_door(role door, const services& services, std::function<void(caf::event_based_actor* actor)> work) {
+  post(services.find(door), fiber_work{std::move(work)});
 }
 
 void ask_untyped(role door, const services& with, role whom, letter request,
