@@ -9,6 +9,7 @@
 #include "tests/support/no_driver.hpp"
 
 #include <fcntl.h>
+#include <set>
 #include <sys/stat.h>
 #include <utility>
 
@@ -19,6 +20,7 @@ struct guest_history {
   std::string last_write, runs_on;
 };
 std::map<std::string, guest_history> guests_by_tag;
+std::set<pid_t> frozen_guests;
 
 // A member that was removed by force keeps its local instances, and so may the cluster if one has just moved.
 std::string tag_of(const std::string& key) {
@@ -90,8 +92,16 @@ public:
     return {};
   }
 
-  outcome<void> freeze(const std::string& key) override { return driver_call("freeze " + key); }
-  outcome<void> unfreeze(const std::string&) override { return {}; }
+  outcome<void> freeze(const std::string& key) override {
+    TRY(driver_call("freeze " + key));
+    frozen_guests.insert(on_.find_process(key));
+    return {};
+  }
+
+  outcome<void> unfreeze(const std::string& key) override {
+    frozen_guests.erase(on_.find_process(key));
+    return {};
+  }
 
 private:
   host& on_;
@@ -105,6 +115,8 @@ std::string data_file(const root_mount& volume) {
 }
 
 std::unique_ptr<instance_driver> make_guest_driver(host& on) { return std::make_unique<guest_driver>(on); }
+
+bool is_frozen(pid_t guest) { return frozen_guests.contains(guest); }
 
 void require_last_write(uint64_t instance_id, const root_mount& volume) {
   require_write_of(std::to_string(instance_id), volume);

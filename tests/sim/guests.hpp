@@ -16,4 +16,6 @@ void require_last_write(uint64_t instance_id, const root_mount& volume);
 /// Lets time pass if the caller may block, and fails now and then while the host's drivers do.
 outcome<void> driver_call(std::string_view what);
 
+bool is_frozen(pid_t guest);
+
 } // namespace troupe::sim

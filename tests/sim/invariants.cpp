@@ -117,6 +117,29 @@ void await_rest() {
   require(false, "The cluster stays busy: " + problem);
 }
 
+/// Empty: the stored status of each instance says what its guest does.
+std::string wrong_status(const host& at) {
+  const auto records = records_of(at);
+  for (const auto& key : keys_of(records, table::instances)) {
+    if (!own_instance(records, key)) continue;
+    const auto status = load<schema::InstanceStatus>(records, table::statuses, key).value_or(status_record{}).view();
+    const auto pid = at.find_process(key.substr(key.find('/') + 1));
+    const auto state = pid == 0         ? instance_state::STOPPED
+                       : is_frozen(pid) ? instance_state::FROZEN
+                                        : instance_state::RUNNING;
+    if (status->getState() != state || status->getMonitor() != pid)
+      return key + " is " + std::string{words_of(state).word} + " on " + at.name + ", but its status says " +
+             std::string{words_of(status->getState()).word} + " with process " + std::to_string(status->getMonitor());
+  }
+  return {};
+}
+
+// An automatic start may be under way.
+void check_statuses(const host& at) {
+  const bool agree = wait_until([&] { return wrong_status(at).empty(); }, 15s);
+  require(agree, "The instance " + wrong_status(at));
+}
+
 /// Each instance takes a change, and afterwards no guest runs.
 void stop_all_instances(host& at) {
   for (auto& key : keys_of(records_of(at), table::instances)) {
@@ -201,6 +224,7 @@ void check_final_state(const request_log& requests) {
     require(index_corrections(record_index(), records_of(*each)).empty(),
             "The index of " + each->name + " differs from its records");
   if (!was_forced) check_kept_instances_run(requests);
+  for (auto* each : remaining_members()) check_statuses(*each);
   for (auto* each : remaining_members()) stop_all_instances(*each);
 }
 

@@ -46,6 +46,22 @@ void start_instance(request_record& one) { one.request = {"PUT", any_instance(on
 void stop_instance(request_record& one) {
   one.request = {"PUT", any_disposable(one) + "/state", {{"action", "stop"}, {"timeout", 30}, {"force", one_in(2)}}};
 }
+void restart_instance(request_record& one) {
+  json body{
+      {"action", "restart"}, {"timeout", one_in(2) ? 0 : 30}, {"force", one_in(3)}, {"kill_on_timeout", one_in(2)}};
+  one.request = {"PUT", any_disposable(one) + "/state", body};
+}
+void limit_instance(request_record& one) {
+  one.request = {"PATCH", any_disposable(one), {{"config", {{"limits.processes", one.user()}}}}};
+}
+// It sends no request. The guest often exits while an operation of its instance is under way.
+void crash_guest(request_record& one) {
+  wait_for(latency(10ms, 500ms));
+  std::vector<pid_t> guests;
+  for (const auto& [pid, process] : one.entry->processes)
+    if (is_guest(process) && !process.name.starts_with(kept_prefix)) guests.push_back(pid);
+  if (!guests.empty()) one.entry->end_process(any_of(guests));
+}
 void freeze_instance(request_record& one) {
   one.request = {"PUT", any_disposable(one) + "/state", {{"action", "freeze"}}};
 }
@@ -178,6 +194,9 @@ std::vector<action> possible_actions() {
       {"create", 4, create_instance, "instance-created"},
       {"start", 4, start_instance, "instance-started"},
       {"stop", 3, stop_instance},
+      {"restart", 2, restart_instance, "instance-restarted"},
+      {"limit", 2, limit_instance},
+      {"crash-guest", 2, crash_guest},
       {"freeze", 1, freeze_instance, "instance-paused"},
       {"delete", 2, remove_instance, "instance-deleted"},
       {"rename", 3, rename_instance, "instance-renamed"},
