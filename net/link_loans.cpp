@@ -1,5 +1,6 @@
 #include "net/link_loans.hpp"
 
+#include "messages/config_key.hpp"
 #include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
 #include "net/guest_namespace.hpp"

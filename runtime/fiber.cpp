@@ -101,7 +101,7 @@ struct fiber::data {
     outside = std::move(from);
     try {
       if (!is_unwound) std::exchange(body, nullptr)();
-    } catch (const fiber_abandoned&) {
+    } catch (const fiber_abandoned&) { // NOLINT(bugprone-empty-catch): it has only unwound the stack
     } catch (...) {
       failure = std::current_exception();
     }

@@ -41,7 +41,7 @@ outcome<std::optional<claim_answer>> request_claims::begun(const std::string& ke
   if (digest != head.request_digest) return tl::unexpected{reused_request_id()};
   auto record = load<schema::Operation>(records, table::operations, operation);
   if (!record) return fail(fault::corrupt, "The operation of this request id no longer exists");
-  return claim_answer{*record, {}};
+  return claim_answer{record, {}};
 }
 
 claim_answer request_claims::grant(const std::string& key, const header& head) {

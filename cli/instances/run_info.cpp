@@ -10,6 +10,7 @@
 #include "cli/list/text.hpp"
 #include "cli/remote/remote.hpp"
 #include "cli/server/runs.hpp"
+#include "messages/json_text.hpp"
 #include "messages/try.hpp"
 
 #include <iostream>

@@ -161,6 +161,7 @@ std::string drawn_table(const text_table& shown, const table_look& look) {
     rule += "+\n";
   }
   std::vector<cell_lines> head;
+  head.reserve(drawn.head.size());
   for (auto& title : drawn.head) head.push_back({title});
   auto out = rule;
   add_row(out, drawn, head, false);

@@ -65,6 +65,7 @@ TEST_CASE("a destroyed fiber runs only its destructors") {
       deliver = result;
       result.get();
     } catch (const std::exception&) {
+      went_on = true;
     }
     went_on = true;
   });
@@ -96,7 +97,7 @@ TEST_CASE("an abandoned fiber keeps its stack until its blocking work has ended"
   std::function<void()> end_work;
   bool went_on = false;
   auto waiter = on.start([&] {
-    const auto held = resource;
+    const std::shared_ptr<void> held = resource;
     end_work = fiber::current()->owning_waker();
     fiber::current()->wait_until([&, looks = 0]() mutable { return ++looks > 1; });
     went_on = true;

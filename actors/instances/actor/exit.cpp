@@ -20,6 +20,7 @@ constexpr auto init_search_pause = 5s, refused_deletion_pause = 2s;
 
 void warn_of_hanging(const instance& me, const std::vector<pid_t>& processes) {
   std::vector<std::string> numbers;
+  numbers.reserve(processes.size());
   for (const auto pid : processes) numbers.push_back(std::to_string(pid));
   const auto list = joined(numbers, ", ");
   log().warn("Instance {}: processes {} hang in the kernel", me.id(), list);

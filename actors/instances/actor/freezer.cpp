@@ -64,7 +64,7 @@ outcome<void> freezer::undo(const std::string& operation, instance_state former)
   // A step that was refused is undone too. The state then belongs to another operation, and must stay.
   if (!me_.state.may_be_changed_by(operation) || me_.state.is(instance_state::STOPPING)) return {};
 
-  const auto undone = guest ? set_frozen(refreezes) : outcome<void>{};
+  auto undone = guest ? set_frozen(refreezes) : outcome<void>{};
   if (me_.state.guest() != guest) return {};
   if (!undone) {
     me_.lifecycle.enter_error(undone.error());

@@ -53,7 +53,7 @@ outcome<file_root_ptr> instance_files::locate_with(std::shared_ptr<void> pins) {
   TRY(check_is_open());
 
   const bool is_running = me_.state.guest() != nullptr;
-  const auto found = std::make_shared<located_root>();
+  auto found = std::make_shared<located_root>();
   found->visit = std::make_shared<std::pair<usage_counter::token, std::shared_ptr<void>>>(users_.add_user(), pins);
   found->key = me_.key();
   found->driver = &me_.driver();

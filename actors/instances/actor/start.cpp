@@ -87,7 +87,7 @@ outcome<step_result> lifecycle::start(const start_request& request) {
 /// Returns the record, with the addresses that the networks have allocated. DHCP must know the NICs before the guest's
 /// first packet.
 outcome<spec_record> lifecycle::prepare_spec(const start_request& request) {
-  const auto spec = request.arriving_spec ? *request.arriving_spec : TRY(complete_record_for_start(me_));
+  auto spec = request.arriving_spec ? *request.arriving_spec : TRY(complete_record_for_start(me_));
   const auto nics = TRY(check_can_run(me_, spec));
   auto config = TRY(attach_nics(me_, nics));
   if (config.empty()) return spec;

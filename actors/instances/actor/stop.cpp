@@ -190,7 +190,7 @@ outcome<void> lifecycle::abandon_migrated_vm() {
   me_.state.enter(trigger::force_stop, stopping_state{guest, me_.state.stop(), true});
   me_.status.edit([](schema::InstanceStatus::Builder status) { status.setReason(migrated_reason); });
 
-  const auto marked = me_.status.commit_and_wait();
+  auto marked = me_.status.commit_and_wait();
   if (me_.state.guest() == guest) TRY(send_sigkill());
   return marked;
 }
