@@ -90,8 +90,10 @@ TEST_CASE("A state on the way ends in success and in failure, and always when th
       if (auto to = next(from, on); to && *to != from) ends.insert(*to);
     CHECK(ends.size() >= 2);
   }
-  for (auto from : {S::STARTING, S::RUNNING, S::STOPPING, S::FREEZING, S::FROZEN, S::THAWING})
+  for (auto from : {S::RUNNING, S::STOPPING, S::FREEZING, S::FROZEN, S::THAWING})
     CHECK(next(from, exited) == S::STOPPED);
+  // An exit during a start fails that start, or is handled after it.
+  CHECK(next(S::STARTING, failed) == S::STOPPED);
 }
 
 TEST_CASE("Every state has LXD's word and number") {
