@@ -3,9 +3,10 @@
 import os
 import signal
 import socket
+import subprocess
 import unittest
 
-from troupe_e2e import DaemonTest, eventually
+from troupe_e2e import BIN, DaemonTest, eventually
 
 NOTE_SHUTDOWN = "echo '::shutdown:/bin/sh -c \"echo clean >>/srv/shutdowns\"' >>/etc/inittab"
 IGNORE_SIGNAL = "rm /sbin/init; printf '#!/bin/sh\\ntrap : PWR\\nwhile :; do sleep 1; done\\n' >/sbin/init; chmod +x /sbin/init"
@@ -64,6 +65,14 @@ class Stops(DaemonTest):
         self.assertEqual(self.daemon.get(url + "/wait")["status"], "Cancelled")
         eventually(lambda: self.daemon.status(name) == "Running", "the end of the stop")
         self.daemon.troupe("config", "set", name, "user.note=free")
+
+    def test_ctrl_c_cancels_a_clean_stop(self):
+        name = self.launch("interrupted", IGNORE_SIGNAL)
+        with subprocess.Popen([BIN / "troupe", "stop", name], env=self.daemon.env, stderr=subprocess.DEVNULL) as client:
+            eventually(lambda: self.daemon.status(name) == "Stopping", "the stop")
+            client.send_signal(signal.SIGINT)
+        self.assertNotEqual(client.returncode, 0)
+        eventually(lambda: self.daemon.status(name) == "Running", "the end of the stop")
 
     def test_an_ephemeral_instance_stays_if_its_restore_is_cancelled(self):
         name = self.launch("kept", IGNORE_SIGNAL, "--ephemeral")

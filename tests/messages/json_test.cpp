@@ -134,7 +134,7 @@ TEST_CASE("Requests about instances have LXD's fields") {
   check_names<schema::UpdateInstance>(
       {"architecture", "config", "devices", "ephemeral", "profiles", "restore", "stateful", "description"},
       {"restore_disk_volumes_mode"});
-  check_names<schema::ChangeInstanceState>({"action", "timeout", "force", "stateful"});
+  check_names<schema::ChangeInstanceState>({"action", "timeout", "force", "stateful", "kill_on_timeout"});
   check_names<schema::RenameInstance>({"name", "migration", "live", "instance_only", "container_only", "target", "pool",
                                        "project", "allow_inconsistent", "profiles"},
                                       {"stop_late", "config", "devices", "override_snapshot_profiles"});
