@@ -10,6 +10,7 @@
 #include "actors/projects/device_conflicts.hpp"
 #include "actors/records/event_cause.hpp"
 #include "actors/records/location.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_shares.hpp"
 
