@@ -2,6 +2,7 @@
 #include "actors/archives/unpacked_size.hpp"
 #include "actors/instances/plans/instance_import.hpp"
 #include "actors/records/instance_records.hpp"
+#include "actors/records/member_parts.hpp"
 #include "actors/storage/backup_files.hpp"
 #include "actors/storage/backup_volumes.hpp"
 #include "actors/storage/found_volume.hpp"

@@ -8,6 +8,7 @@
 #include "actors/records/location.hpp"
 #include "actors/storage/trash_plans.hpp"
 
+#include <caf/event_based_actor.hpp>
 #include <capnp/any.h>
 
 namespace troupe {

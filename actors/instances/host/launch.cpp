@@ -6,6 +6,7 @@
 #include "actors/instances/live_config.hpp"
 #include "actors/messaging/pool_drivers.hpp"
 #include "backends/instance/id_maps.hpp"
+#include "backends/storage/storage_driver.hpp"
 #include "messages/try.hpp"
 
 #include <poll.h>

@@ -3,6 +3,7 @@
 #include "actors/instances/host/host_change.hpp"
 #include "actors/instances/host/path_watch.hpp"
 #include "actors/messaging/actor_fibers.hpp"
+#include "actors/records/instance_records.hpp"
 #include "runtime/fiber_mutex.hpp"
 
 namespace troupe {
