@@ -20,8 +20,8 @@ struct copied_machine {
 };
 /// nullopt: the volume is at rest as it is. wrong_state: it is about to change that.
 outcome<std::optional<copied_machine>> find_copied(const snapshot& records, schema::InstanceSpec::Reader is);
-/// Adds the step that copies the volume. What is copied of a running machine is of one moment: its agent brings to the
-/// disks what was written and holds the rest; where the copy takes its time, the machine stands still meanwhile.
+/// Adds the step that copies the volume. The copy of a running VM is consistent: its agent flushes and freezes the
+/// file systems. If the copy is not instant, the VM is paused during it.
 /// A container is frozen for such a copy, which would otherwise miss the files that are renamed during it.
 void copy_at_rest(saga& plan, const std::optional<copied_machine>& from, saga_step copy);
 
