@@ -3,9 +3,9 @@
 #include "messages/try.hpp"
 #include "messages/unique_fd.hpp"
 #include "net/guest_links.hpp"
-#include "net/link_loans.hpp"
 #include "net/link_use.hpp"
 #include "net/links.hpp"
+#include "net/moved_interfaces.hpp"
 #include "net/names.hpp"
 #include "net/netlink.hpp"
 #include "net/nic_routes.hpp"
@@ -100,13 +100,13 @@ outcome<void> add_ipvlan(nl_sock* socket, const nic_link& nic, pid_t leader) {
 
 outcome<void> move_in(nl_sock* socket, const nic_link& nic, pid_t leader) {
   auto card = TRY(netlink::need_link(socket, nic.parent));
-  TRY(hold_borrower_namespace(nic, leader));
+  TRY(hold_container_namespace(nic, leader));
   link_ptr change{rtnl_link_alloc()};
   rtnl_link_set_name(change.get(), nic.name.c_str());
   rtnl_link_set_ns_pid(change.get(), leader);
   if (int rc = rtnl_link_change(socket, card.get(), change.get(), 0); rc < 0)
     return fail_nl(rc, "Cannot move " + nic.parent + " into the instance");
-  return record_link_arrival(nic, leader);
+  return record_interface_arrival(nic, leader);
 }
 
 outcome<void> raise(nl_sock* socket, const std::string& name) {
@@ -231,7 +231,7 @@ outcome<void> plug_nic(const nic_link& nic, pid_t leader) {
                                                : add_veth;
   TRY(prepare_nic(nic));
   if (auto made = make(socket.get(), nic, leader); !made) {
-    if (nic.what == nic_kind::physical) static_cast<void>(take_back_link(nic));
+    if (nic.what == nic_kind::physical) static_cast<void>(return_interface(nic));
     release_nic(nic);
     return made;
   }
@@ -252,14 +252,14 @@ outcome<void> prepare_nic(const nic_link& nic) {
   if (!nic.vlan.of.empty()) TRY(hold_vlan(socket.get(), nic.parent, nic.vlan, nic.mark, moves));
   if (!moves) return {};
   if (nic.vlan.of.empty()) TRY(check_movable(socket.get(), nic.parent)); // `hold_vlan` refuses a VLAN of the host
-  TRY(record_link_loan(nic));
+  TRY(record_interface(nic));
   return override_link_settings(socket.get(), nic);
 }
 
 void release_nic(const nic_link& nic) {
   if (nic.vlan.of.empty() && nic.what != nic_kind::physical) return;
   auto socket = netlink::open_route_socket();
-  if (nic.what == nic_kind::physical) forget_link_loan(nic);
+  if (nic.what == nic_kind::physical) forget_interface(nic);
   if (socket && nic.what == nic_kind::physical) restore_link_settings(socket->get(), nic.parent);
   if (socket && !nic.vlan.of.empty()) release_vlan(socket->get(), nic.parent, nic.mark);
 }

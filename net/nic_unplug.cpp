@@ -1,7 +1,7 @@
 #include "messages/try.hpp"
 #include "net/guest_namespace.hpp"
-#include "net/link_loans.hpp"
 #include "net/links.hpp"
+#include "net/moved_interfaces.hpp"
 #include "net/nic.hpp"
 
 #include <net/if.h>
@@ -72,7 +72,7 @@ outcome<link_ptr> find_card(nl_sock* host, nl_sock* inside, const nic_link& nic)
 outcome<void> unplug_nic(const nic_link& nic, pid_t leader) {
   if (nic.has_host_end()) return remove_link(nic.host_name, nic.mark);
   // The loan of a physical NIC has no record if an older release has begun it.
-  if (nic.what == nic_kind::physical && TRY(take_back_link(nic))) return {};
+  if (nic.what == nic_kind::physical && TRY(return_interface(nic))) return {};
   auto inside = netlink::open_route_socket_of(leader);
   if (!inside) return tl::unexpected{inside.error()};
   auto host_socket = netlink::open_route_socket();

@@ -2,8 +2,8 @@
 
 #include "backends/host/host_use.hpp"
 #include "messages/json_text.hpp"
-#include "net/link_loans.hpp"
 #include "net/links.hpp"
+#include "net/moved_interfaces.hpp"
 #include "net/virtual_function.hpp"
 #include "runtime/base/text.hpp"
 
@@ -219,7 +219,7 @@ void release_hardware_of(const std::string& table) {
 }
 
 void take_back_interfaces() {
-  if (const auto done = take_back_abandoned_links(); !done)
+  if (const auto done = return_abandoned_interfaces(); !done)
     log().error("An interface was not given back to the host: {}", done.error().message);
 }
 

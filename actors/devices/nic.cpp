@@ -2,8 +2,8 @@
 #include "actors/devices/passed_nic.hpp"
 #include "actors/records/names.hpp"
 #include "net/cidr.hpp"
-#include "net/link_loans.hpp"
 #include "net/links.hpp"
+#include "net/moved_interfaces.hpp"
 #include "net/names.hpp"
 #include "net/neighbor_probe.hpp"
 #include "net/network_keys.hpp"
@@ -328,7 +328,7 @@ public:
   outcome<void> set_up_inside(const host_device& it) const override {
     const auto link = link_for(it);
     if (it.change.is_vm() || link.what != nic_kind::physical) return {};
-    return it.named(record_link_arrival(link, it.change.who.leader));
+    return it.named(record_interface_arrival(link, it.change.who.leader));
   }
 
   void release(const placed_device& it) const override {

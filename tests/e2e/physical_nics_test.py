@@ -1,6 +1,7 @@
 """An interface of the host that a container has as a physical NIC comes back, however the container ends."""
 
 import os
+import pathlib
 import signal
 import unittest
 
@@ -62,6 +63,24 @@ class PhysicalNics(NetworkTest):
         eventually(lambda: not os.path.exists(f"/proc/{init}"), "the end of the guest")
         self.daemon.start()
         self.await_return()
+
+    def test_an_interface_whose_name_is_taken_holds_up_no_other_container(self):
+        self.lend("tap")
+        other = self.enterContext(Guest(self.daemon, "other"))
+        self.host.ip("tuntap add second mode tap")
+        self.addCleanup(self.host.run, "ip", "link", "delete", "second", check=False)
+        self.daemon.troupe("config", "device", "add", other.name, "wan", "nic", "nictype=physical", "parent=second", "name=wan")
+        records = pathlib.Path("/run/troupe/loans") / self.host.run("stat", "-Lc%i", "/proc/self/ns/net").stdout.strip()
+        self.host.ip("link add lent type dummy")
+
+        self.daemon.troupe("stop", "--force", self.name, other.name)
+        eventually(lambda: not (records / "second.namespace").exists(), "the release of the other namespace")
+        self.assertIn("second", self.host.links())
+        self.assertTrue((records / "lent.namespace").exists())
+
+        self.host.ip("link delete lent")
+        self.daemon.troupe("start", self.name)
+        self.assertIn("wan", self.guest.links())
 
     def test_the_guest_has_all_its_nics_again_after_a_reboot_from_inside(self):
         self.daemon.turn("stop", self.name, force=True)
