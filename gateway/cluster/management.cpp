@@ -105,7 +105,7 @@ void cluster_management::change(change_plan plan, const done& then) const {
 }
 
 void cluster_management::remove_member(const std::string& name, bool force, const done& then) const {
-  run_in_door(door, with, [request = *this, name, force, then](caf::event_based_actor* actor) {
+  run_on_api_fiber(door, with, [request = *this, name, force, then](caf::event_based_actor* actor) {
     then(member_removal{actor, request.with, request.head, name, force}.run());
   });
 }

@@ -33,7 +33,7 @@ caf::behavior door(caf::event_based_actor* self, services&) {
                   [](const resume& continuation) { continuation.run(); }};
 }
 
-void run_in_door(role door, const services& services, std::function<void(caf::event_based_actor* actor)> work) {
+void run_on_api_fiber(role door, const services& services, std::function<void(caf::event_based_actor* actor)> work) {
   post(services.find(door), fiber_work{std::move(work)});
 }
 

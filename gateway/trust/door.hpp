@@ -31,8 +31,8 @@ void ask_through(role door, const services& with, role whom, Then then, question
   ask_untyped(door, with, whom, std::move(request), into_outcome<Reply>(std::move(then)));
 }
 
-/// Runs `work` on a fiber of the door's actor, which it gets as its argument. Any thread.
-void run_in_door(role door, const services& services, std::function<void(caf::event_based_actor* actor)> work);
+/// Runs `work` on a fiber of that API's actor, which it gets as its argument. Any thread.
+void run_on_api_fiber(role door, const services& services, std::function<void(caf::event_based_actor* actor)> work);
 /// Asks that role for an operation. `then` gets its result, or why it did not begin.
 void run_through(role door, const services& with, role whom, letter request,
                  const std::function<void(const outcome<void>&)>& then);
