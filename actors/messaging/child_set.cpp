@@ -27,7 +27,7 @@ actor_start delayed(actor_start behavior, std::chrono::milliseconds delay) {
 
 void child_set::supervise(std::function<void(const std::string& name, bool failed)> ended) {
   resolve_warnings(with_, warnings::actor_fails, "/1.0/actors/" + kind_ + '/'); // those of an earlier parent
-  parent_->attach_functor([this, owner = ended] {                               // `ended` keeps the set alive
+  parent_->attach_functor([this, owner = ended] {                               // `ended` may own the set
     for (auto& [name, child] : running_) caf::anon_send_exit(child, caf::exit_reason::user_shutdown);
   });
   parent_->set_down_handler([this, ended = std::move(ended)](const caf::down_msg& down) {

@@ -17,4 +17,8 @@ outcome<void> await_commit(caf::event_based_actor* self, const services& with, c
   return await_reply<void>(self, with.find(role::store), propose{change});
 }
 
+void request_and_ignore(caf::event_based_actor* self, const caf::actor& whom, letter request) {
+  ask_untyped(self, whom, std::move(request), [](const response&) {});
+}
+
 } // namespace troupe

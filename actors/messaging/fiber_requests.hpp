@@ -15,7 +15,18 @@ outcome<Reply> await_reply(caf::event_based_actor* self, const caf::actor& whom,
   return read_answer<Reply>(await_response(self, whom, std::move(request)));
 }
 
+/// Sends the request without waiting, so that several can run at the same time.
+template <class Reply>
+awaited<outcome<Reply>> send_request(caf::event_based_actor* self, const caf::actor& whom, question<Reply> request) {
+  awaited<outcome<Reply>> reply;
+  ask<Reply>(self, whom, std::move(request), reply);
+  return reply;
+}
+
 /// Returns when the change is on disk, or was refused.
 outcome<void> await_commit(caf::event_based_actor* self, const services& with, const batch& change);
+
+/// Sends a request whose failure needs no report, because it is expected or is repaired later. It needs no fiber.
+void request_and_ignore(caf::event_based_actor* self, const caf::actor& whom, letter request);
 
 } // namespace troupe

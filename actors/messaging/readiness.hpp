@@ -26,7 +26,14 @@ private:
 /// pools, and its top-level actors.
 class readiness : public change_signal {
 public:
-  change_signal commits; // apart, because they are frequent
+  void note_change() {
+    change_signal::note_change();
+    unblocked.note_change();
+  }
+
+  // These are separate, because they are frequent.
+  change_signal commits;
+  change_signal unblocked; // a change of readiness, or a released pin: a refused request may succeed now
 };
 
 /// Runs `then` in the actor as soon as `is_ready`, which is checked now and after each change of readiness.

@@ -1,5 +1,6 @@
 #include "actors/operations/pins.hpp"
 
+#include "actors/messaging/readiness.hpp"
 #include "runtime/awaited.hpp"
 
 #include <algorithm>
@@ -30,7 +31,8 @@ std::shared_ptr<pin_table> make_pin_table() { return std::make_shared<pin_table>
 
 class pin_entry final : public held_pins {
 public:
-  pin_entry(const services& with, pin_request request) : table_{with.pins}, request_{std::move(request)} {
+  pin_entry(const services& with, pin_request request)
+      : table_{with.pins}, ready_{with.ready}, request_{std::move(request)} {
     std::lock_guard guard{table_->lock};
     number_ = ++table_->arrivals;
     for (auto& each : request_.pins) table_->pins.emplace(std::tuple{each.key, each.kind, number_}, this);
@@ -87,8 +89,10 @@ private:
 
   void drop(const std::function<bool(const pin&)>& which, bool leaves) {
     std::vector<std::function<void()>> granted;
+    bool was_granted = false;
     {
       std::lock_guard guard{table_->lock};
+      was_granted = !blocker();
       if (leaves) table_->waiting.erase(number_);
       for (auto& each : request_.pins)
         if (which(each)) table_->pins.erase({each.key, each.kind, number_});
@@ -100,9 +104,11 @@ private:
       });
     }
     for (auto& call : granted) call();
+    if (was_granted) ready_->unblocked.note_change(); // a refused request must not wake its own retry
   }
 
   const std::shared_ptr<pin_table> table_;
+  const std::shared_ptr<readiness> ready_;
   pin_request request_; // no two of its pins have the same key and kind
   uint64_t number_ = 0;
   std::function<void()> granted_;
