@@ -1,5 +1,5 @@
 @0xc1d84b7a93e65f21;
-# The arguments of the steps that the actor of an instance runs. They are journaled as text; a flag is set if it is "true".
+# The arguments of the steps that concern an instance. They are journaled as text; a flag is set if it is "true".
 
 using Cxx = import "/capnp/c++.capnp";
 $Cxx.namespace("troupe::mail");
@@ -55,4 +55,42 @@ struct FollowStep {
   project @0 :Text;
   name    @1 :Text;
   disks   @2 :Text $Json.omitEmpty;   # only its disks have changed
+}
+
+struct ForgetStep {
+  # instance.forget, and instance.expect, whose undo does the same
+  project @0 :Text;
+  name    @1 :Text;
+  type    @2 :Text;
+  logsTo  @3 :Text $Json.omitEmpty;   # the key of the renamed instance, which gets the logs
+}
+
+struct FindStep {
+  project @0 :Text;
+}
+
+struct DepartStep {
+  project    @0  :Text;
+  name       @1  :Text;
+  custom     @2  :Text $Json.omitEmpty;   # it is a custom volume, not an instance
+  type       @3  :Text $Json.omitEmpty;
+  pool       @4  :Text;
+  volumes    @5  :Text;                   # its own and those of its snapshots, separated by commas
+  to         @6  :Text;                   # the target member's location
+  live       @7  :Text;
+  wakes      @8  :Text;                   # the VM is resumed if it stays
+  shared     @9  :Text $Json.omitEmpty;   # the target takes the volumes over, and nothing is sent
+  stopsLate  @10 :Text $Json.omitEmpty;   # the container runs until the last round of the transfer
+  handedOver @11 :Text $Json.omitEmpty;   # the shared pools of a live migration, separated by slashes
+  disks      @12 :Text $Json.omitEmpty;   # the custom volumes of a live migration, as JSON
+}
+
+struct TakeoverStep {
+  # instance.reach and instance.take
+  project @0 :Text;
+  name    @1 :Text;
+  custom  @2 :Text $Json.omitEmpty;   # it is a custom volume, not an instance
+  pool    @3 :Text;
+  holders @4 :Text;                   # the pool's clients that may have the volumes, separated by commas
+  volumes @5 :Text;                   # the same way; its own comes first
 }

@@ -4,6 +4,7 @@
 #include "actors/instances/host_power.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/messaging/readiness.hpp"
+#include "actors/messaging/retry.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/records/instance_records.hpp"
@@ -58,11 +59,11 @@ private:
 
   /// For the way back, which a cancellation must not end. A backup or an export may be reading the instance.
   outcome<void> when_not_busy(const std::function<outcome<void>()>& attempt) {
-    for (;; pause_for(std::chrono::seconds{2})) {
+    return retry_when_unblocked(job_.with, {fault::busy}, std::nullopt, [&] {
       auto done = attempt();
-      if (done || done.error().code != fault::busy) return done;
-      job_.show("update_progress", "Waiting: " + done.error().message);
-    }
+      if (!done && done.error().code == fault::busy) job_.show("update_progress", "Waiting: " + done.error().message);
+      return done;
+    });
   }
 
   /// It succeeds if the instance has that state already.

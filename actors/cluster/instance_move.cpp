@@ -2,6 +2,7 @@
 
 #include "actors/instances/host_power.hpp"
 #include "actors/instances/plans/instance_relocation.hpp"
+#include "actors/messaging/retry.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/project_shares.hpp"
@@ -15,13 +16,9 @@
 namespace troupe {
 namespace {
 
-constexpr std::chrono::milliseconds move_retry_pause{500};
-constexpr unsigned busy_tries_max = 60; // for an instance whose interrupted operations are being cleaned up
+constexpr std::chrono::seconds cleanup_patience{
+    30};                                // for an instance whose interrupted operations are being cleaned up
 constexpr unsigned resumptions_max = 3; // a transfer that ends the daemon each time is given up
-
-to_instance instance_named(const std::string& key) {
-  return {key.substr(0, key.find('/')), key.substr(key.find('/') + 1)};
-}
 
 member_id owner_in(const spec_record& spec) { return member_at(location_in(table::instances, spec.bytes())); }
 
@@ -31,13 +28,13 @@ std::string key_of_instance(const spec_record& spec) {
 
 template <class Choose>
 member_request request_for(const job_context& job, const spec_record& spec, Choose choose) {
-  auto whom = instance_named(key_of_instance(spec));
+  auto whom = instance_with_key(key_of_instance(spec));
   return request_about(job.head_in(whom.project), whom.name, choose);
 }
 
 /// Also succeeds if an earlier attempt, or another request, has started it. It stays stopped in a suspended project.
 outcome<void> start_once(job_context& job, const spec_record& spec) {
-  if (!check_not_suspended(job.records(), instance_named(key_of_instance(spec)).project)) return {};
+  if (!check_not_suspended(job.records(), instance_with_key(key_of_instance(spec)).project)) return {};
   auto start = request_for(job, spec, [](request_builder to) { to.initChangeState().setAction("start"); });
   auto done = job.run_at(owner_in(spec), start, on_cancel::finish);
   if (done) return done;
@@ -132,9 +129,11 @@ private:
     auto key = move_key(move_);
     batch change{{{table::counters, key, std::string{move_.bytes()}}},
                  {next ? put(table::counters, key, *next) : erase(table::counters, key)}};
-    for (auto done = job_.commit(change); !done; done = job_.commit(change)) {
+    for (;; pause_for(failed_commit_pause)) {
+      const auto done =
+          retry_when_unblocked(job_.with, {fault::unavailable}, std::nullopt, [&] { return job_.commit(change); });
+      if (done) break;
       if (done.error().code == fault::precondition) return false;
-      pause_for(move_retry_pause);
     }
     if (next) move_ = *next;
     return true;
@@ -158,26 +157,24 @@ private:
   }
 
   /// Does nothing once the instance has left, or the job is cancelled.
-  outcome<void> at_source(const job_step& step, unsigned busy_tries,
+  outcome<void> at_source(const job_step& step, std::chrono::seconds busy_patience,
                           const std::function<outcome<void>(const std::string& key)>& act) {
-    return job_.step(step, [&]() -> outcome<void> {
-      for (;; pause_for(move_retry_pause)) {
-        auto spec = instance();
-        if (!spec || !is_at_source(*spec) || job_.is_cancelled()) return result();
-        auto done = act(key_of_instance(*spec));
-        if (done || done.error().code != fault::busy || busy_tries-- == 0) return done;
-      }
-    });
+    const auto attempt = [&] {
+      const auto spec = instance();
+      return !spec || !is_at_source(*spec) || job_.is_cancelled() ? result() : act(key_of_instance(*spec));
+    };
+    return job_.step(step, [&] { return retry_when_unblocked(job_.with, {fault::busy}, busy_patience, attempt); });
   }
 
   outcome<void> send() {
     if (stops_first()) {
-      TRY(at_source(stop_phase, busy_tries_max, [&](auto& key) { return stop_for_move(job_, key); }));
+      TRY(at_source(stop_phase, cleanup_patience, [&](auto& key) { return stop_for_move(job_, key); }));
       if (!enter(move_phase::TRANSFERRING)) return {};
     }
     bool was_resumed = move_.read([](auto m) { return m.getResumed() > 0; });
-    return at_source(transfer_phase, was_resumed ? busy_tries_max : 0, [&](const std::string& key) {
-      auto whom = instance_named(key);
+    const auto busy_patience = was_resumed ? cleanup_patience : std::chrono::seconds{0};
+    return at_source(transfer_phase, busy_patience, [&](const std::string& key) {
+      auto whom = instance_with_key(key);
       depart_instance request{job_.head_in(whom.project), move_.read([](auto m) { return m.getTo(); })};
       return job_.run(role::instances, letter_to_instance{whom, request}, on_cancel::finish);
     });
@@ -215,7 +212,7 @@ private:
   outcome<void> apply_changes() {
     auto spec = instance();
     if (!spec) return result();
-    auto whom = instance_named(key_of_instance(*spec));
+    auto whom = instance_with_key(key_of_instance(*spec));
     auto wanted = parse_json(move_.read([](auto m) { return text(m.getChanges()); }));
     auto pool = spec->read([](auto s) { return text(s.getPool()); });
     if (wanted.value("name", whom.name) == whom.name && wanted.value("project", whom.project) == whom.project &&
@@ -250,15 +247,18 @@ bool is_running_here(const snapshot& records, const std::string& key) {
 outcome<void> stop_for_move(job_context& job, const std::string& key) {
   if (!own_instance(job.records(), key)) return fail(fault::not_found, "Instance not found");
   if (!is_running_here(job.records(), key)) return {};
-  const auto whom = instance_named(key);
+  const auto whom = instance_with_key(key);
   const envelope request{stop_request(whom.project, temporary_stop).body, job.head_in(whom.project)};
   const auto stopped = job.run(role::instances, letter_to_instance{whom, request}, on_cancel::finish);
   return is_running_here(job.records(), key) ? stopped : outcome<void>{};
 }
 
+// The instance's member does not report when it has restarted, or has cleaned up, so it is asked again.
 outcome<void> start_after_move(job_context& job, const std::string& key) {
+  constexpr std::chrono::milliseconds member_retry_pause{500};
+  constexpr unsigned busy_tries_max = cleanup_patience / member_retry_pause;
   auto spec = load<schema::InstanceSpec>(job.records(), table::instances, key);
-  for (unsigned tries = 1;; ++tries, pause_for(move_retry_pause)) {
+  for (unsigned tries = 1;; ++tries, pause_for(member_retry_pause)) {
     if (spec) spec = instance_with_id(job.records(), spec->read([](auto s) { return s.getId(); }), key);
     if (!spec) return fail(fault::not_found, "Instance not found");
     auto done = start_once(job, *spec);

@@ -1,71 +1,37 @@
 #include "actors/cluster/lease.hpp"
 
+#include "actors/cluster/fence_guard.hpp"
 #include "actors/cluster/lease_fencing.hpp"
 #include "actors/cluster/lost_pools.hpp"
+#include "actors/cluster/takeover_steps.hpp"
 #include "actors/config/server_keys.hpp"
-#include "actors/instances/host/instance_fence.hpp"
 #include "actors/instances/host_power.hpp"
 #include "actors/instances/instance.hpp"
 #include "actors/instances/instance_status.hpp"
+#include "actors/instances/instance_steps.hpp"
+#include "actors/messaging/actor_state.hpp"
 #include "actors/messaging/cluster_view.hpp"
-#include "actors/messaging/commit.hpp"
-#include "actors/messaging/readiness.hpp"
+#include "actors/messaging/fiber_requests.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/project_shares.hpp"
-#include "actors/storage/pools.hpp"
-#include "actors/storage/volume_taking.hpp"
-#include "backends/storage/shared_volumes.hpp"
 #include "messages/try.hpp"
-#include "runtime/base/text.hpp"
-#include "runtime/child.hpp"
-#include "runtime/process.hpp"
 
 #include <caf/event_based_actor.hpp>
 
 namespace troupe {
 namespace {
 
-struct lease_tick { // INTERNAL
-  uint64_t round = 0;
-};
-
 constexpr int64_t lease_seconds_min = 10; // a few elections fit into it
 constexpr int renewals_per_lease = 10;
 constexpr fence::time failure_pause{500};
 constexpr int64_t restart_lease_seconds = 400; // of which five minutes are usable
-constexpr fence::time extension_patience{3000};
-// When Ceph itself fails or returns, the members notice it at different times.
-constexpr fence::time lost_pool_grace{20'000};
 
 // The last quarter is for the instances to die, and for clocks that run at different speeds.
 fence::time usable_part(int64_t seconds) { return fence::time{seconds * 750}; }
-
-struct lease_data {
-  services& with;
-  caf::event_based_actor* self;
-  blocking_pool& threads;
-  fence around = fence_of(with.dir);
-  std::shared_ptr<child> guard = {};
-  uint64_t round = 0; // of renewals
-  bool renewing = false, look_again = false, finding_guard = false, guard_is_due = false;
-  bool was_revoked = false; // since the last round that succeeded
-  std::set<std::string> restarting = {};
-  std::vector<std::function<void()>> want_lease = {}, want_records = {};
-  std::string trouble = {}; // as it was logged last
-  lease_fencing fencing = {};
-  std::optional<std::string> fencing_problem = {}; // of the warning
-  int arming_rounds = 0;
-  std::optional<fence::time> pool_lost_at = {};
-  std::function<void()> on_extended = {}; // set once the daemon is stopping
-};
-using lease_ptr = std::shared_ptr<lease_data>;
-using lease_then = std::function<void(const outcome<void>&)>;
-
-void keep_lease(const lease_ptr& me);
 
 bool has_shared_pool(const snapshot& records) {
   return std::ranges::any_of(keys_of(records, table::own_pools),
@@ -83,50 +49,6 @@ int64_t lease_seconds(const snapshot& records) {
   return std::max({threshold, server_number(records, "cluster.offline_threshold"), lease_seconds_min});
 }
 
-// ---- the guard
-
-void keep_guard(const lease_ptr& me, const lease_then& then);
-
-void find_guard_later(const lease_ptr& me) {
-  if (std::exchange(me->guard_is_due, true)) return;
-  send_later(me->self, failure_pause, resume{[me] {
-               me->guard_is_due = false;
-               keep_guard(me, [](const outcome<void>&) {});
-             }});
-}
-
-// While none can be started, the daemon does the guard's work.
-void keep_guard(const lease_ptr& me, const lease_then& then) {
-  if (me->guard || !me->around.deadline()) return then({});
-  if (std::exchange(me->finding_guard, true)) return then(fail(fault::busy, ""));
-  auto has_ended = std::make_shared<bool>();
-  auto ended = [me, has_ended] {
-    *has_ended = true;
-    me->guard.reset();
-    find_guard_later(me);
-  };
-  auto find = [&with = me->with, back = handle_of(me->self), ended]() -> outcome<std::shared_ptr<child>> {
-    if (auto around = fence_of(with.dir); around.is_closed())
-      around.kill_inside(lxc::cgroup_tree{cgroup_prefix_of(with.dir)});
-    auto tell = [back, ended] { post(back, resume{ended}); };
-    auto command = guard_command(with.dir);
-    auto pid = find_process(command);
-    auto found = pid != 0 ? adopt(with.io, pid, process_start_time(pid), tell)
-                          : spawn(with.io, {command}, [tell](child_exit) { tell(); });
-    if (!found) return tl::unexpected{found.error()};
-    return std::move(*found);
-  };
-  on_thread_of(me->threads, me->self, find, [me, has_ended, then](const outcome<std::shared_ptr<child>>& found) {
-    me->finding_guard = false;
-    if (!found || *has_ended) find_guard_later(me);
-    if (found && *has_ended) return then(fail(fault::backend_failed, "troupe-fence exited immediately"));
-    if (found) me->guard = *found;
-    then(found.map([](auto&&) {}));
-  });
-}
-
-// ---- after a time without the lease
-
 /// The next instance that this member has a status of, though another one has taken it over, or has deleted it since.
 std::optional<std::string> next_taken(const snapshot& records) {
   for (auto& key : keys_of(records, table::statuses)) {
@@ -136,46 +58,20 @@ std::optional<std::string> next_taken(const snapshot& records) {
   return std::nullopt;
 }
 
-// It may still run, if the guard was killed together with the daemon.
-void forget_taken(const lease_ptr& me, const lease_then& then) {
-  auto key = next_taken(me->with.db.read());
-  if (!key) return then({});
-  auto project = key->substr(0, key->find('/')), name = key->substr(key->find('/') + 1);
-  config_map args{{"project", project},
-                  {"name", name},
-                  {"action", "stop"},
-                  {"force", "true"},
-                  {"type", std::string{word_of(type_of(me->with.db.read(), project, name))}}};
-  auto forgotten = [me, then](const outcome<void>& done) { done ? forget_taken(me, then) : then(done); };
-  perform_steps(me->self, me->with, {{"instance.halt", args}, {"instance.forget", args}},
-                [me, key, forgotten](const outcome<void>& done) {
-                  done ? commit(me->self, me->with, {{}, {erase(table::statuses, *key)}}, forgotten) : forgotten(done);
-                });
-}
-
-/// False: none waits for its start. A start takes the mark away, and so does a failure that will not pass.
-bool start_those_gone_down(const lease_ptr& me) {
-  auto records = me->with.db.read();
+/// The instances that the fence or a shutdown has stopped, and that wait for their start. A start removes that mark,
+/// and so does a failure that will not pass.
+std::vector<std::string> instances_awaiting_lease(const snapshot& records) {
   std::vector<std::string> keys;
   records.scan(table::statuses, "", [&](std::string_view key, std::string_view bytes) {
     if (has_gone_down(status_record::from_bytes(bytes))) keys.emplace_back(key);
     return true;
   });
-  std::erase_if(keys, [&](auto& key) {
-    auto spec = own_instance(records, key);
-    return !spec || !is_on_shared_pool(records, *spec) || !check_not_suspended(records, key.substr(0, key.find('/')));
+  std::erase_if(keys, [&](const std::string& key) {
+    const auto spec = own_instance(records, key);
+    return !spec || !is_on_shared_pool(records, *spec) || !check_not_suspended(records, instance_with_key(key).project);
   });
-  for (auto& key : keys) {
-    if (!has_available_pools(me->with, key) || records.get(table::counters, takeover_note(key))) continue;
-    if (!me->restarting.insert(key).second) continue;
-    to_instance whom{key.substr(0, key.find('/')), key.substr(key.find('/') + 1)};
-    run_operation(me->self, me->with, role::instances, letter_to_instance{whom, change_to(whom.project, "start")},
-                  [me, key](const outcome<void>&) { me->restarting.erase(key); });
-  }
-  return !keys.empty();
+  return keys;
 }
-
-// ---- renewing
 
 /// `seconds` 0: it is given up.
 batch renewal(const snapshot& records, int64_t seconds, const std::vector<std::string>& unfenced_pools) {
@@ -199,205 +95,178 @@ batch renewal(const snapshot& records, int64_t seconds, const std::vector<std::s
   return out;
 }
 
-void take_fencing(const lease_ptr& me, lease_fencing now) {
-  me->arming_rounds = now.is_arming ? me->arming_rounds + 1 : 0;
-  if (me->arming_rounds > renewals_per_lease && !me->around.is_closed())
-    now.problem = "troupe-fence has not armed the watchdog; if it is of an earlier release, restart the host";
-  if (std::exchange(me->fencing_problem, now.problem) != now.problem)
-    now.problem.empty() ? resolve_warning(me->with, warnings::no_watchdog, "", "")
-                        : raise_warning(me->with, warnings::no_watchdog, "", "", now.problem);
-  me->fencing = std::move(now);
-}
-
-void end_round(const lease_ptr& me, fence::time next_at, const outcome<void>& done) {
-  me->renewing = false;
-  if (done) me->was_revoked = false;
-  if (auto trouble = done ? "" : done.error().message;
-      std::exchange(me->trouble, trouble) != trouble && !trouble.empty())
-    log().warn("This member's lease was not renewed: {}", trouble);
-  if (done && !me->around.is_closed()) {
-    me->with.ready->note_change();
-    start_those_gone_down(me);
-    for (auto& go_on : std::exchange(me->want_lease, {})) go_on();
-  }
-  if (std::exchange(me->look_again, false) && done) return keep_lease(me);
-  if (me->on_extended) me->on_extended();
-  send_later(me->self, done ? std::max(next_at - fence::now(), fence::time{}) : failure_pause, lease_tick{++me->round});
-}
-
-/// Each runs after the one before it has succeeded.
-void in_order(std::vector<std::function<void(const lease_then&)>> steps, const lease_then& then) {
-  if (steps.empty()) return then({});
-  auto first = std::move(steps.front());
-  steps.erase(steps.begin());
-  first([steps, then](const outcome<void>& done) { done ? in_order(steps, then) : then(done); });
-}
-
-// The fence stands before the cluster hears of a lease, and never further than the shortest lease that the cluster may
-// have heard of. It moves on only after the commit, from the time before it.
-void renew(const lease_ptr& me, int64_t usual_seconds) {
-  auto seconds = me->on_extended && usual_seconds > 0 ? std::max(usual_seconds, restart_lease_seconds) : usual_seconds;
-  auto begun = fence::now(), until = begun + usable_part(seconds);
-  auto on_disk = [me](auto work) {
-    return [me, work](const lease_then& then) { on_thread_of(me->threads, me->self, work, then); };
-  };
-  auto draw_in = [around = me->around, seconds, until] {
-    auto now = around.deadline();
-    return seconds > 0 && (!now || *now > until) ? around.set_deadline(until) : outcome<void>{};
-  };
-  auto look_at_fencing = [me, seconds = usual_seconds](const lease_then& then) {
-    auto look = [&with = me->with, seconds]() -> outcome<lease_fencing> {
-      return check_fencing(with.db, with.dir, seconds);
-    };
-    on_thread_of(me->threads, me->self, look, [me, then](const outcome<lease_fencing>& found) {
-      then(found.map([&](const lease_fencing& now) { take_fencing(me, now); }));
+class lease_actor {
+public:
+  lease_actor(caf::event_based_actor* self, services& with, blocking_pool& threads)
+      : with_{with}, threads_{threads}, guard_{self, with, threads}, rounds_{self, [this] { keep_lease(); }},
+        fibers_{self} {
+    fibers_.run([this] {
+      static_cast<void>(guard_.ensure_running()); // a renewal reports its failure
+      rounds_.request();
     });
-  };
-  // The watchdog changes only after the cluster has stopped relying on its former setting.
-  auto move_on = [me, on_disk, seconds, until](const lease_then& then) {
-    on_disk([around = me->around, wanted = me->fencing.wanted, seconds, until] {
-      auto moved = seconds > 0 ? around.set_deadline(until) : around.lift();
-      return moved.and_then([&] { return around.want_watchdog(wanted); });
-    })(then);
-  };
-  auto ask_cluster = [me, seconds](const lease_then& then) {
-    auto plan = [me, seconds](const snapshot& records) {
-      me->was_revoked = me->was_revoked || is_revoked(find_lease(records, own_member(records)));
-      return renewal(records, seconds, me->fencing.unfenced_pools);
+  }
+
+  handlers messages() {
+    return handlers{
+        [this](standing_changed) { rounds_.request(); },
+        [this](const records_changed&) { rounds_.request(); },
+        [this](extend_lease) { return fibers_.reply_with([this] { return extend_for_restart(); }); },
+        [this](const step_act& act) {
+          return fibers_.reply_in_turn(with_, act, [this, act] { return run_takeover_step(with_, act.step()); });
+        },
+        [](const step_undo&) -> answers<void> { return {}; },
+        [](const resume& continuation) { continuation.run(); },
     };
-    commit_planned(me->self, me->with, plan, then);
-  };
-  auto catch_up = [me](const lease_then& then) {
-    me->was_revoked || me->around.is_closed() ? forget_taken(me, then) : then({});
-  };
-  auto pause = fence::time{std::max(seconds, lease_seconds_min) * 1000 / renewals_per_lease};
-  me->renewing = true;
-  in_order({on_disk(draw_in), std::bind_front(keep_guard, me), look_at_fencing, ask_cluster, catch_up, move_on},
-           std::bind_front(end_round, me, begun + pause));
-}
-
-// The instances then end and fail over as if the member were offline, and Ceph blocklists their clients.
-bool gives_up_lease(const lease_ptr& me, const snapshot& records) {
-  me->pool_lost_at =
-      needs_failover_for_pools(records) ? std::optional{me->pool_lost_at.value_or(fence::now())} : std::nullopt;
-  return me->pool_lost_at && fence::now() - *me->pool_lost_at >= lost_pool_grace;
-}
-
-void keep_lease(const lease_ptr& me) {
-  if (me->renewing) return void(me->look_again = true);
-  auto records = me->with.db.read();
-  if (is_clustered(records) && !me->with.cluster->now().current) return;
-  auto seconds = lease_seconds(records);
-  if (seconds > 0 && gives_up_lease(me, records))
-    return end_round(me, {}, fail(fault::unavailable, "It has lost a storage pool that other members reach"));
-  if (seconds > 0 || find_lease(records, own_member(records)) || me->around.deadline()) return renew(me, seconds);
-  if (has_shared_pool(records) && start_those_gone_down(me))
-    send_later(me->self, failure_pause, lease_tick{++me->round});
-}
-
-// ---- the steps of a takeover
-
-bool is_custom_step(const saga_step& step) { return is_true(get(step.args, "custom")); }
-
-/// Of the instance or custom volume.
-std::string taken_key(const saga_step& step) {
-  std::string project{get(step.args, "project")}, name{get(step.args, "name")};
-  return is_custom_step(step) ? volume_place{project, std::string{get(step.args, "pool")}, name}.key()
-                              : in_project(project, name);
-}
-
-outcome<void> on_shared_volumes(const services& with, const saga_step& step) {
-  auto driver = await_driver(with, get(step.args, "pool"));
-  if (!driver) return tl::unexpected{driver.error()};
-  auto* shared = (*driver)->shared();
-  if (!shared) return fail(fault::unsupported, "The instance's storage pool is not shared");
-  auto holders = words_of(get(step.args, "holders")), volumes = words_of(get(step.args, "volumes"));
-  auto main = volume_named(volumes.at(0));
-  auto own = holder_of(with.db.read(), own_member(with.db.read()), step.args.at("pool"));
-  if (step.kind == "instance.reach") {
-    // The target of a live migration from here was lost before it had destroyed this member's twin.
-    if (std::ranges::count(holders, own) > 0) TRY((*driver)->destroy_twin(own, holders.front(), main));
-    return shared->check_takeover(holders, main);
   }
-  if (auto custom = is_custom_step(step) ? own_volume(with.db.read(), taken_key(step)) : std::nullopt)
-    volumes = volume_with_snapshots(with.db.read(), *custom);
-  for (auto& volume : volumes)
-    if (auto taken = shared->take_over(holders, volume_named(volume)); !taken) return taken;
-  for (const auto& holder : holders) TRY((*driver)->destroy_twin(holder, own, main));
-  return {};
-}
 
-step_done end_replacement(const snapshot& records, const saga_step& step) {
-  auto args = arguments_of<mail::ReplacedStep>(step);
-  auto note = replacement_note(in_project(view(args->getProject()), view(args->getName())));
-  step_result result;
-  if (own_instance(records, in_project(view(args->getProject()), view(args->getName()))) &&
-      records.get(table::counters, note) == view(args->getBy()))
-    result.more.writes.push_back(erase(table::counters, note));
-  return step_done{result};
-}
-
-// A daemon that completes this after a crash may have records of long ago, and must not take what has gone back since.
-// A server that has been removed from its cluster never learns that.
-void perform_takeover(const lease_ptr& me, const saga_step& step, const step_promise& promise) {
-  if (step.kind == "instance.replaced") return promise.deliver(end_replacement(me->with.db.read(), step));
-  bool takes = step.kind == "instance.take";
-  if (!is_clustered(me->with.db.read())) return promise.deliver(step_done{});
-  if (takes && !me->with.cluster->now().current)
-    return me->want_records.push_back([=] { perform_takeover(me, step, promise); });
-  if (me->around.is_closed()) {
-    if (takes) return me->want_lease.push_back([=] { perform_takeover(me, step, promise); });
-    return promise.deliver(error{fault::unavailable, "This member has no lease either"});
+private:
+  void keep_lease() {
+    if (is_clustered(with_.db.read()) && !with_.cluster->now().current) return;
+    const auto seconds = lease_seconds(with_.db.read());
+    if (seconds > 0 && has_lost_pool_for_long())
+      return report_failure({fault::unavailable, "It has lost a storage pool that other members reach"});
+    if (seconds > 0 || has_stored_lease() || fence_.deadline()) return renew_and_schedule(seconds);
+    if (has_shared_pool(with_.db.read()) && start_waiting_instances()) rounds_.request_after(failure_pause);
   }
-  auto key = taken_key(step);
-  step_result result;
-  bool is_own = is_custom_step(step) ? own_volume(me->with.db.read(), key).has_value()
-                                     : own_instance(me->with.db.read(), key).has_value();
-  if (takes && !is_own) return promise.deliver(step_done{result});
-  if (takes) result.more.writes.push_back(erase(table::counters, takeover_note(key)));
-  on_blocking_thread(
-      me->self, me->with, [&with = me->with, step] { return on_shared_volumes(with, step); },
-      [promise, result](const outcome<void>& done) {
-        done ? promise.deliver(step_done{result}) : promise.deliver(done.error());
+
+  bool has_stored_lease() const {
+    const auto records = with_.db.read();
+    return find_lease(records, own_member(records)).has_value();
+  }
+
+  // The instances then end and fail over as if the member were offline, and Ceph blocklists their clients.
+  bool has_lost_pool_for_long() {
+    constexpr fence::time grace{20'000}; // when Ceph itself fails or returns, the members notice it at different times
+    if (!needs_failover_for_pools(with_.db.read()))
+      pool_lost_at_.reset();
+    else if (!pool_lost_at_)
+      pool_lost_at_ = fence::now();
+    return pool_lost_at_ && fence::now() - *pool_lost_at_ >= grace;
+  }
+
+  void renew_and_schedule(int64_t usual_seconds) {
+    const auto seconds =
+        is_stopping_ && usual_seconds > 0 ? std::max(usual_seconds, restart_lease_seconds) : usual_seconds;
+    const auto next_at = fence::now() + fence::time{std::max(seconds, lease_seconds_min) * 1000 / renewals_per_lease};
+    if (const auto renewed = renew(seconds, usual_seconds); !renewed) return report_failure(renewed.error());
+    was_revoked_ = false;
+    logged_failure_.clear();
+    with_.ready->note_change();
+    if (!fence_.is_closed()) start_waiting_instances();
+    rounds_.request_after(std::max(next_at - fence::now(), fence::time{}));
+  }
+
+  void report_failure(const error& cause) {
+    if (std::exchange(logged_failure_, cause.message) != cause.message)
+      log().warn("This member's lease was not renewed: {}", cause.message);
+    rounds_.request_after(failure_pause);
+  }
+
+  // The fence is set before the cluster learns of a lease, and never later than the end of the shortest lease that the
+  // cluster may know. It advances only after the commit, counted from the time before that commit.
+  outcome<void> renew(int64_t seconds, int64_t usual_seconds) {
+    const auto deadline = fence::now() + usable_part(seconds);
+    if (seconds > 0) TRY(limit_fence_to(deadline));
+    TRY(guard_.ensure_running());
+    TRY(check_watchdog(usual_seconds));
+    TRY(commit_planned_and_wait(with_, [&](const snapshot& records) {
+      was_revoked_ = was_revoked_ || is_revoked(find_lease(records, own_member(records)));
+      return renewal(records, seconds, fencing_.unfenced_pools);
+    }));
+    if (was_revoked_ || fence_.is_closed()) TRY(forget_taken_instances());
+    return advance_fence(seconds > 0 ? std::optional{deadline} : std::nullopt);
+  }
+
+  outcome<void> limit_fence_to(fence::time deadline) {
+    return run_blocking(threads_, [own_fence = fence_, deadline] {
+      const auto current = own_fence.deadline();
+      return !current || *current > deadline ? own_fence.set_deadline(deadline) : outcome<void>{};
+    });
+  }
+
+  // The watchdog changes only here, after the cluster has stopped relying on its former setting.
+  outcome<void> advance_fence(std::optional<fence::time> deadline) {
+    return run_blocking(threads_, [own_fence = fence_, watchdog = fencing_.wanted, deadline]() -> outcome<void> {
+      TRY(deadline ? own_fence.set_deadline(*deadline) : own_fence.lift());
+      return own_fence.want_watchdog(watchdog);
+    });
+  }
+
+  outcome<void> check_watchdog(int64_t seconds) {
+    fencing_ = TRY(run_blocking(threads_, [&with = with_, seconds]() -> outcome<lease_fencing> {
+      return check_fencing(with.db, with.dir, seconds);
+    }));
+    arming_rounds_ = fencing_.is_arming ? arming_rounds_ + 1 : 0;
+    if (arming_rounds_ > renewals_per_lease && !fence_.is_closed())
+      fencing_.problem = "troupe-fence has not armed the watchdog; if it is of an earlier release, restart the host";
+    if (std::exchange(watchdog_warning_, fencing_.problem) == fencing_.problem) return {};
+    if (fencing_.problem.empty())
+      resolve_warning(with_, warnings::no_watchdog, "", "");
+    else
+      raise_warning(with_, warnings::no_watchdog, "", "", fencing_.problem);
+    return {};
+  }
+
+  // One may still run, if the guard was killed together with the daemon.
+  outcome<void> forget_taken_instances() {
+    while (const auto key = next_taken(with_.db.read())) {
+      const auto instance = instance_with_key(*key);
+      const auto type = type_of(with_.db.read(), instance.project, instance.name);
+      TRY(perform_steps(fibers_.self, with_, {halt_step(instance, forced_stop), forget_step(instance, type)}));
+      TRY(await_commit(fibers_.self, with_, {{}, {erase(table::statuses, *key)}}));
+    }
+    return {};
+  }
+
+  /// False: none waits for its start. A start that fails is repeated in the next round.
+  bool start_waiting_instances() {
+    const auto records = with_.db.read();
+    const auto keys = instances_awaiting_lease(records);
+    for (const auto& key : keys) {
+      if (!has_available_pools(with_, key) || records.get(table::counters, takeover_note(key))) continue;
+      if (!starting_.insert(key).second) continue;
+      fibers_.run([this, key] {
+        const auto instance = instance_with_key(key);
+        const letter_to_instance start{instance, change_to(instance.project, "start")};
+        static_cast<void>(run_operation(fibers_.self, with_, role::instances, start));
+        starting_.erase(key);
       });
-}
+    }
+    return !keys.empty();
+  }
+
+  outcome<void> extend_for_restart() {
+    constexpr std::chrono::seconds patience{3};
+    if (!fence_.deadline() || with_.cluster->now().leader == 0) return {};
+    is_stopping_ = true;
+    finishes_within(fibers_.self, patience, [this] {
+      with_.ready->wait_until([this] { return with_.cluster->now().current; });
+      rounds_.request();
+      rounds_.wait_for_requested();
+    });
+    return {};
+  }
+
+  services& with_;
+  blocking_pool& threads_;
+  const fence fence_ = fence_of(with_.dir);
+  bool is_stopping_ = false; // the daemon is about to stop
+  bool was_revoked_ = false; // since the last renewal that succeeded
+  std::string logged_failure_;
+  std::set<std::string> starting_; // keys of instances
+  lease_fencing fencing_ = {};
+  std::optional<std::string> watchdog_warning_; // nullopt: not checked yet
+  int arming_rounds_ = 0;
+  std::optional<fence::time> pool_lost_at_;
+  fence_guard guard_;
+  serial_task rounds_;
+  actor_fibers fibers_;
+};
 
 } // namespace
 
 caf::behavior lease(caf::event_based_actor* self, services& with, blocking_pool& threads) {
-  auto me = std::make_shared<lease_data>(lease_data{with, self, threads});
-  self->attach_functor([me] { // they refer to the actor's state
-    me->guard.reset();
-    me->want_lease.clear();
-    me->want_records.clear();
-  });
-  keep_guard(me, [me](const outcome<void>&) { keep_lease(me); });
-  return handlers{
-      [me](standing_changed) {
-        keep_lease(me);
-        for (auto& go_on : std::exchange(me->want_records, {})) go_on();
-      },
-      [me](const records_changed&) { keep_lease(me); },
-      [me](extend_lease) -> answers<void> {
-        if (!me->around.deadline() || me->with.cluster->now().leader == 0) return {};
-        auto promise = promise_of(me->self);
-        me->on_extended = [promise, is_answered = std::make_shared<bool>()] {
-          if (!std::exchange(*is_answered, true)) promise.deliver();
-        };
-        send_later(me->self, extension_patience, resume{me->on_extended});
-        keep_lease(me);
-        return promise;
-      },
-      [me](lease_tick tick) {
-        if (tick.round == me->round) keep_lease(me);
-      },
-      [me](const step_act& act) {
-        return in_turn(me->self, me->with, act,
-                       [me, act](const auto& promise) { perform_takeover(me, act.step(), promise); });
-      },
-      [](const step_undo&) -> answers<void> { return {}; },
-      [](const resume& back) { back.run(); },
-  };
+  return make_actor_state<lease_actor>(self, with, threads).messages();
 }
 
 } // namespace troupe

@@ -2,8 +2,9 @@
 
 #include "actors/config/server_keys.hpp"
 #include "actors/messaging/cluster_view.hpp"
-#include "actors/messaging/commit.hpp"
+#include "actors/messaging/fiber_requests.hpp"
 #include "actors/messaging/warnings.hpp"
+#include "messages/try.hpp"
 
 #include <caf/event_based_actor.hpp>
 
@@ -20,44 +21,39 @@ bool may_report(const services& with) {
   return now.current && now.leader != 0;
 }
 
+/// Empty if the cluster already has about that load.
+batch load_report(const snapshot& records, const load_record& current) {
+  const auto key = load_report_key(own_location(records));
+  const auto reported = load<schema::MemberLoad>(records, table::reports, key);
+  const bool is_known = reported && !differs_notably(reported->read(load_in), current.read(load_in));
+  if (is_known || !is_clustered(records)) return {};
+  return {{unchanged(records, table::meta, own_member_key)}, {put(table::reports, key, current)}};
+}
+
 } // namespace
 
 void load_monitor::watch() {
-  if (may_report(with_) && !std::exchange(is_watching_, true)) tick();
+  if (may_report(with_) && !sampling_.is_running()) sampling_.request();
 }
 
-void load_monitor::tick() {
-  if (!may_report(with_)) {
-    is_watching_ = false;
-    if (!is_clustered(with_.db.read())) check_overcommitment({});
-    return;
+void load_monitor::sample_periodically() {
+  while (may_report(with_)) {
+    on_sample_();
+    reports_.request();
+    // All members sample at the same times, so that their reports are comparable.
+    pause_for(std::chrono::nanoseconds{sample_period_ns - now_ns() % sample_period_ns});
   }
-  // All members sample at the same times, so that their reports are comparable.
-  send_later(self_, std::chrono::nanoseconds{sample_period_ns - now_ns() % sample_period_ns},
-             resume{[me = shared_from_this()] { me->tick(); }});
-  on_sample_();
-  if (std::exchange(is_reporting_, true)) return;
-  on_blocking_thread(
-      self_, with_, [&with = with_]() -> outcome<load_record> { return measure_host(with); },
-      [me = shared_from_this()](const outcome<load_record>& load) {
-        me->is_reporting_ = false;
-        if (load) me->report(*load);
-      });
+  if (!is_clustered(with_.db.read())) check_overcommitment({});
 }
 
 // A report that fails is repeated after the next sample.
-void load_monitor::report(const load_record& load) {
-  batch change;
-  auto now = load.read(load_in);
-  {
-    auto records = with_.db.read();
-    auto key = load_report_key(own_location(records));
-    auto reported = troupe::load<schema::MemberLoad>(records, table::reports, key);
-    if (is_clustered(records) && (!reported || differs_notably(reported->read(load_in), now)))
-      change = {{unchanged(records, table::meta, own_member_key)}, {put(table::reports, key, load)}};
-  }
-  if (!change.writes.empty()) commit(self_, with_, change, [](const outcome<void>&) {});
-  check_overcommitment(now);
+void load_monitor::report() {
+  const auto current =
+      run_blocking(with_.blocking, [&with = with_]() -> outcome<load_record> { return measure_host(with); });
+  if (!current) return;
+  check_overcommitment(current->read(load_in));
+  const auto change = load_report(with_.db.read(), *current);
+  if (!change.writes.empty()) static_cast<void>(await_commit(self_, with_, change));
 }
 
 void load_monitor::check_overcommitment(const host_load& load) {
@@ -82,15 +78,13 @@ void load_monitor::add_sample(const usage_sample& now) {
     older_ = std::exchange(newer_, now);
 }
 
-void load_monitor::measure(const std::function<void(const outcome<load_record>&)>& then) {
-  on_blocking_thread(
-      self_, with_, [&with = with_]() -> outcome<usage_sample> { return sample_usage(with); },
-      [me = shared_from_this(), then](const outcome<usage_sample>& now) {
-        if (!now) return then(tl::unexpected{now.error()});
-        me->add_sample(*now);
-        if (now->time - me->older_->time >= usage_window_min) return then(load_between(*me->older_, *now));
-        send_later(me->self_, usage_window_min, resume{[me, then] { me->measure(then); }});
-      });
+outcome<load_record> load_monitor::measure() {
+  const auto sample = [&with = with_]() -> outcome<usage_sample> { return sample_usage(with); };
+  for (;; pause_for(usage_window_min)) {
+    const auto now = TRY(run_blocking(with_.blocking, sample));
+    add_sample(now);
+    if (now.time - older_->time >= usage_window_min) return load_between(*older_, now);
+  }
 }
 
 } // namespace troupe

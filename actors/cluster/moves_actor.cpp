@@ -8,8 +8,11 @@
 #include "actors/cluster/rebalancing.hpp"
 #include "actors/cluster/shutdown_evacuation.hpp"
 #include "actors/cluster/volume_journey.hpp"
+#include "actors/messaging/actor_state.hpp"
 #include "actors/messaging/cluster_view.hpp"
+#include "actors/messaging/fiber_requests.hpp"
 #include "actors/operations/consequences.hpp"
+#include "actors/operations/job_set.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/error_record.hpp"
 #include "actors/records/location.hpp"
@@ -20,16 +23,6 @@
 
 namespace troupe {
 namespace {
-
-struct moves_data {
-  services& with;
-  caf::event_based_actor* self;
-  std::shared_ptr<job_set> jobs = {};
-  std::set<std::string> completing = {}; // keys of moves without a job
-  std::shared_ptr<load_monitor> load = {};
-  size_t copies = 0; // of custom volumes, that transfer now
-};
-using moves_ptr = std::shared_ptr<moves_data>;
 
 consequences consequences_of_job(const services& with, const job_request& request) {
   if (!request.effects.empty()) return request.effects;
@@ -58,168 +51,165 @@ const char* why_busy(std::string_view kind) {
                                 : "The member is already being evacuated or restored";
 }
 
-void start_job(const moves_ptr& me, outcome<job_request> request,
-               const std::function<void(const outcome<operation_record>&)>& then) {
-  if (!request) return then(tl::unexpected{request.error()});
-  auto& live = request->operation;
-  auto good = check_demands(me->with.db.read(), live.head->demands);
-  if (good && !live.head->demands.plan.empty())
-    good = check_confirmed(*live.head, consequences_of_job(me->with, *request));
-  if (!good) return then(tl::unexpected{good.error()});
-  if (live.head->plan)
-    return then(with_consequences(forecast_of(me->with, *request), consequences_of_job(me->with, *request)));
-  live.head = without_demands(live.head);
-  if (live.entity.starts_with("cluster") &&
-      std::ranges::count(me->jobs->active(), live.entity, &job_set::active_job::entity) > 0)
-    return then(fail(fault::busy, why_busy(live.kind)));
-  if (live.kind == application_update_kind &&
-      std::ranges::count(me->jobs->active(), live.entity, &job_set::active_job::entity) > 0)
-    return then(fail(fault::busy, "The instance is already being updated, moved or copied"));
-  me->jobs->begin(live, request->run, then);
-}
-
-answers<operation_record> begin_job(const moves_ptr& me, outcome<job_request> request) {
-  auto promise = promise_of(me->self);
-  start_job(me, std::move(request), [promise](const outcome<operation_record>& record) { answer(promise, record); });
-  return promise;
-}
-
-answers<operation_record> begin_rebalancing(const moves_ptr& me, const envelope<schema::RebalancePost>& request) {
-  if (request.head->plan) return error{fault::unsupported, "Use Cluster.planRebalance to see the plan"};
-  auto promise = promise_of(me->self);
-  find_rebalancing(me->with, me->self, request.body, [me, promise, head = request.head](const auto& plan) {
-    start_job(me, plan.map([&](auto& found) { return rebalancing_job(found, head); }),
-              [promise](const outcome<operation_record>& record) { answer(promise, record); });
-  });
-  return promise;
-}
-
-answers<operation_record> begin_update(const moves_ptr& me, const update_application& update) {
-  auto question = question_before(me->with.db.read(), update);
-  if (!question) return question.error();
-  auto promise = promise_of(me->self);
-  auto begin = [me, update, promise](const outcome<void>& known) {
-    start_job(me, known.and_then([&] { return plan_job(me->with.db.read(), update); }),
-              [promise](const outcome<operation_record>& record) { answer(promise, record); });
-  };
-  *question ? ask<void>(me->self, me->with.find(role::images), **question, begin) : begin({});
-  return promise;
-}
-
-void watch_load(const moves_ptr& me) {
-  auto timer = std::make_shared<rebalance_timer>(me->with, me->self);
-  auto begin = [weak = std::weak_ptr{me}](job_request request, const auto& refused) {
-    start_job(weak.lock(), std::move(request), [refused](const outcome<operation_record>& record) {
-      if (!record) refused(tl::unexpected{record.error()});
-    });
-  };
-  me->load = std::make_shared<load_monitor>(me->with, me->self, [timer, begin] { timer->check(begin); });
-  me->load->watch();
-}
-
-// A member refuses more than a few transfers at once, so further copies wait.
-answers<operation_record> begin_volume_copy(const moves_ptr& me, const create_volume& request) {
-  constexpr size_t copies_max = 4;
-  auto copy = plan_copy_from_member(me->with.db.read(), request);
-  if (copy)
-    copy->run = [me, run = copy->run](job_context& job) -> outcome<void> {
-      TRY(job.wait([&] { return me->copies < copies_max; }));
-      ++me->copies;
-      auto done = without_exceptions([&] { return run(job); });
-      --me->copies;
-      return done;
-    };
-  return begin_job(me, std::move(copy));
-}
-
-// A move whose job has ended is its source's to complete, or the leader's while the source is offline. An instance
-// that is on an offline member waits for that member, or for a failover.
-bool is_abandoned(const moves_data& me, const snapshot& records, schema::InstanceMove::Reader move) {
-  auto operation = text(move.getOperation());
-  if (std::ranges::count(me.jobs->active(), operation, &job_set::active_job::id) > 0) return false;
-  auto now = me.with.cluster->now();
-  auto source = find_member(records, move.getFrom());
-  if (move.getFrom() != now.self && (!now.leads() || (source && source->online))) return false;
-  auto spec = instance_with_id(records, move.getInstance(), in_project(view(move.getProject()), view(move.getName())));
-  if (!spec) return move.getFrom() == now.self || !source;
-  auto owner = find_member(records, member_at(location_in(table::instances, spec->bytes())));
-  return owner && owner->online;
-}
-
-void complete_abandoned_moves(const moves_ptr& me) {
-  if (auto now = me->with.cluster->now(); !now.current || now.leader == 0) return;
-  auto moves = all_moves(me->with.db.read());
-  for (auto& move : moves) {
-    auto key = move_key(move);
-    if (me->completing.contains(key) || !move.read([&](auto m) { return is_abandoned(*me, me->with.db.read(), m); }))
-      continue;
-    me->completing.insert(key);
-    auto head = std::make_shared<header>(header{.parent = move.read([](auto m) { return text(m.getOperation()); })});
-    me->jobs->spawn(head, [me, move, key](job_context& job) {
-      if (auto done = resume_move(job, move, false); !done)
-        log().warn("The {} has ended: {}", key, done.error().message);
-      me->completing.erase(key);
+class moves_actor {
+public:
+  moves_actor(caf::event_based_actor* self, services& with)
+      : with_{with}, jobs_{job_set::make(self, with, role::moves, resume_job, [this] { complete_abandoned_moves(); })},
+        rebalancing_{self, with}, load_{self, with, [this] { rebalancing_.check(); }}, fibers_{self} {
+    complete_abandoned_moves();
+    load_.watch();
+    jobs_->spawn(internal_header(), [](job_context& job) {
+      if (const auto restored = restore_after_shutdown(job); !restored)
+        log().error("This member stays evacuated: {}", restored.error().message);
     });
   }
-}
+
+  handlers messages() {
+    handlers own{
+        [this](const job_request& request) { return reply_with_job(request); },
+        [this](const move_to_member& request) { return reply_with_job(plan_job(with_, fibers_.self, request)); },
+        [this](const copy_to_member& request) { return reply_with_job(plan_job(with_, request)); },
+        [this](const envelope<schema::ClusterMemberStatePost>& request) {
+          return reply_with_job(plan_job(with_, request));
+        },
+        [this](const heal_member& request) { return reply_with_job(plan_job(with_, request)); },
+        [this](const create_volume& request) { return reply_with_job(plan_volume_copy(request)); },
+        [this](const update_application& request) {
+          return fibers_.reply_with([this, request] { return begin_update(request); });
+        },
+        [this](const envelope<schema::RebalancePost>& request) {
+          return fibers_.reply_with([this, request] { return begin_rebalancing(request); });
+        },
+        [this](const show_rebalancing& asked) {
+          return fibers_.reply_with([this, asked] { return find_rebalancing(with_, asked.request); });
+        },
+        [this](measure_load) { return fibers_.reply_with([this] { return load_.measure(); }); },
+        [this](host_shuts_down) { return jobs_->reply_with<void>(internal_header(), evacuate_and_log); },
+        [this](const fiber_work& work) { jobs_->spawn(internal_header(), [work](job_context&) { work.run(); }); },
+        [this](standing_changed) {
+          jobs_->notify();
+          complete_abandoned_moves();
+          load_.watch();
+        },
+        [this](const step_act& act) {
+          return in_turn(fibers_.self, with_, act, [this, act](const step_promise& promise) {
+            jobs_->spawn(departure_header(act),
+                         [act, promise](job_context& job) { answer(promise, depart(job, act)); });
+          });
+        },
+        [this](const step_undo& undo) {
+          return fibers_.reply_in_turn(with_, undo, [this, undo] { return undo_departure(fibers_.self, with_, undo); });
+        },
+    };
+    return std::move(own).with(jobs_->messages());
+  }
+
+private:
+  static outcome<void> evacuate_and_log(job_context& job) {
+    auto evacuated = evacuate_for_shutdown(job);
+    if (!evacuated) log().error("This member is not evacuated before its shutdown: {}", evacuated.error().message);
+    return evacuated;
+  }
+
+  answers<operation_record> reply_with_job(const outcome<job_request>& request) {
+    if (!request) return request.error();
+    return fibers_.reply_with([this, request = *request] { return begin_job(request); });
+  }
+
+  outcome<operation_record> begin_job(job_request request) {
+    auto& operation = request.operation;
+    TRY(check_demands(with_.db.read(), operation.head->demands));
+    if (!operation.head->demands.plan.empty())
+      TRY(check_confirmed(*operation.head, consequences_of_job(with_, request)));
+    if (operation.head->plan)
+      return with_consequences(forecast_of(with_, request), consequences_of_job(with_, request));
+    TRY(check_no_conflicting_job(operation));
+    operation.head = without_demands(operation.head);
+    const awaited<outcome<operation_record>> begun;
+    jobs_->begin(operation, request.run, begun);
+    return begun.get();
+  }
+
+  outcome<void> check_no_conflicting_job(const begin_live& operation) const {
+    if (!std::ranges::contains(jobs_->active(), operation.entity, &job_set::active_job::entity)) return {};
+    if (operation.entity.starts_with("cluster")) return fail(fault::busy, why_busy(operation.kind));
+    if (operation.kind == application_update_kind)
+      return fail(fault::busy, "The instance is already being updated, moved or copied");
+    return {};
+  }
+
+  outcome<operation_record> begin_rebalancing(const envelope<schema::RebalancePost>& request) {
+    if (request.head->plan) return fail(fault::unsupported, "Use Cluster.planRebalance to see the plan");
+    const auto plan = TRY(find_rebalancing(with_, request.body));
+    return begin_job(rebalancing_job(plan, request.head));
+  }
+
+  outcome<operation_record> begin_update(const update_application& update) {
+    const auto lookup = TRY(question_before(with_.db.read(), update));
+    if (lookup) TRY(await_reply<void>(fibers_.self, with_.find(role::images), *lookup));
+    auto request = TRY(plan_job(with_.db.read(), update));
+    return begin_job(std::move(request));
+  }
+
+  // A member refuses more than a few transfers at once, so further copies wait.
+  outcome<job_request> plan_volume_copy(const create_volume& request) {
+    constexpr size_t copies_max = 4;
+    auto copy = TRY(plan_copy_from_member(with_.db.read(), request));
+    copy.run = [this, transfer = copy.run](job_context& job) -> outcome<void> {
+      TRY(job.wait([this] { return running_copies_ < copies_max; }));
+      ++running_copies_;
+      auto copied = without_exceptions([&] { return transfer(job); });
+      --running_copies_;
+      return copied;
+    };
+    return copy;
+  }
+
+  // A move whose job has ended is completed by its source, or by the leader while the source is offline. An instance
+  // that is on an offline member waits for that member, or for a failover.
+  bool is_abandoned(schema::InstanceMove::Reader move) const {
+    if (std::ranges::contains(jobs_->active(), text(move.getOperation()), &job_set::active_job::id)) return false;
+    const auto records = with_.db.read();
+    const auto standing = with_.cluster->now();
+    const auto source = find_member(records, move.getFrom());
+    const bool is_own = move.getFrom() == standing.self;
+    if (!is_own && (!standing.leads() || (source && source->online))) return false;
+    const auto key = in_project(view(move.getProject()), view(move.getName()));
+    const auto spec = instance_with_id(records, move.getInstance(), key);
+    if (!spec) return is_own || !source;
+    const auto owner = find_member(records, member_at(location_in(table::instances, spec->bytes())));
+    return owner && owner->online;
+  }
+
+  void complete_abandoned_moves() {
+    if (const auto standing = with_.cluster->now(); !standing.current || standing.leader == 0) return;
+    const auto moves = all_moves(with_.db.read());
+    for (const auto& move : moves) {
+      const auto key = move_key(move);
+      if (completing_.contains(key) || !is_abandoned(*move.view())) continue;
+      completing_.insert(key);
+      const auto head = std::make_shared<header>(header{.parent = text(move.view()->getOperation())});
+      jobs_->spawn(head, [this, move, key](job_context& job) {
+        if (const auto done = resume_move(job, move, false); !done)
+          log().warn("The {} has ended: {}", key, done.error().message);
+        completing_.erase(key);
+      });
+    }
+  }
+
+  services& with_;
+  std::set<std::string> completing_; // keys of moves without a job
+  size_t running_copies_ = 0;        // of custom volumes
+  const std::shared_ptr<job_set> jobs_;
+  rebalance_timer rebalancing_;
+  load_monitor load_;
+  actor_fibers fibers_;
+};
 
 } // namespace
 
 caf::behavior moves(caf::event_based_actor* self, services& with) {
-  auto me = std::make_shared<moves_data>(moves_data{with, self});
-  me->jobs = job_set::make(self, with, role::moves, resume_job, [me] { complete_abandoned_moves(me); });
-  complete_abandoned_moves(me);
-  watch_load(me);
-  me->jobs->spawn(internal_header(), [](job_context& job) {
-    if (auto done = restore_after_shutdown(job); !done)
-      log().error("This member stays evacuated: {}", done.error().message);
-  });
-  handlers own{
-      [me](host_shuts_down) -> sure_promise {
-        auto evacuate = [](job_context& job) {
-          auto done = evacuate_for_shutdown(job);
-          if (!done) log().error("This member is not evacuated before its shutdown: {}", done.error().message);
-          return done;
-        };
-        return me->jobs->reply_with<void>(internal_header(), evacuate).untyped();
-      },
-      [me](const job_request& request) { return begin_job(me, request); },
-      [me](const fiber_work& work) { me->jobs->spawn(internal_header(), [work](job_context&) { work.run(); }); },
-      [me](const move_to_member& request) { return begin_job(me, plan_job(me->with, me->self, request)); },
-      [me](const copy_to_member& request) { return begin_job(me, plan_job(me->with, request)); },
-      [me](const envelope<schema::ClusterMemberStatePost>& request) {
-        return begin_job(me, plan_job(me->with, request));
-      },
-      [me](const update_application& request) { return begin_update(me, request); },
-      [me](const heal_member& request) { return begin_job(me, plan_job(me->with, request)); },
-      [me](const create_volume& request) { return begin_volume_copy(me, request); },
-      [me](const envelope<schema::RebalancePost>& request) { return begin_rebalancing(me, request); },
-      [me](const show_rebalancing& asked) -> answers<rebalance_record> {
-        auto promise = promise_of(me->self);
-        find_rebalancing(me->with, me->self, asked.request, [promise](const auto& plan) { answer(promise, plan); });
-        return promise;
-      },
-      [me](measure_load) -> answers<load_record> {
-        auto promise = promise_of(me->self);
-        me->load->measure([promise](const auto& load) { answer(promise, load); });
-        return promise;
-      },
-      [me](standing_changed) {
-        me->jobs->notify();
-        complete_abandoned_moves(me);
-        me->load->watch();
-      },
-      [me](const step_act& act) {
-        return in_turn(me->self, me->with, act, [me, act](const step_promise& promise) {
-          perform_departure(me->self, me->with, act, *me->jobs, promise);
-        });
-      },
-      [me](const step_undo& undo) {
-        return in_turn(me->self, me->with, undo,
-                       [me, undo](const undo_promise& promise) { undo_departure(me->self, me->with, undo, promise); });
-      },
-  };
-  return std::move(own).with(me->jobs->messages());
+  return make_actor_state<moves_actor>(self, with).messages();
 }
 
 } // namespace troupe

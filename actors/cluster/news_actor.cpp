@@ -3,6 +3,7 @@
 #include "actors/cluster/news_messages.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
+#include "actors/messaging/fiber_requests.hpp"
 #include "actors/records/location.hpp"
 #include "persist/keys.hpp"
 #include "runtime/base/uuid.hpp"
@@ -228,7 +229,7 @@ void assign_cluster_id(const news_ptr& me) {
   batch change{
       {absent(table::cluster_facts, cluster_id_key), {table::meta, own_member_key, std::to_string(me->now.self)}},
       {{table::cluster_facts, cluster_id_key, make_uuid_v4().substr(0, 8)}}};
-  commit(me->self, me->with, change, [](const outcome<void>&) {}); // the next tick tries again
+  request_and_ignore(me->self, me->with.find(role::store), propose{change}); // the next tick tries again
 }
 
 void take_standing(const news_ptr& me) {

@@ -5,6 +5,7 @@
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/messaging/commit.hpp"
 #include "actors/messaging/warnings.hpp"
+#include "actors/operations/helper_steps.hpp"
 #include "actors/records/cluster_features.hpp"
 #include "actors/records/lifecycle_event.hpp"
 #include "actors/records/move_records.hpp"
@@ -48,20 +49,20 @@ outcome<std::vector<member_facts>> members_to_rebalance(const snapshot& records,
   return out;
 }
 
-void gather_loads(services& with, caf::event_based_actor* self, const std::vector<member_facts>& members,
-                  const std::function<void(const outcome<loads_by_member>&)>& then) {
-  if (members.empty()) return then({});
-  auto all = std::make_shared<outcome<loads_by_member>>();
-  auto missing = std::make_shared<size_t>(members.size());
-  auto request = member_wide_request(internal_header(), [](request_builder ask) { ask.setMeasureLoad(); });
-  for (auto& one : members)
-    call_member(self, with, one.id, request, [=, id = one.id, name = one.name](const outcome<member_reply>& reply) {
-      if (!reply)
-        *all = fail(reply.error().code, "Cannot measure cluster member \"" + name + "\": " + reply.error().message);
-      else if (*all)
-        (**all)[id] = reply->read([](auto got) { return copy_of<schema::MemberLoad>(got.getLoad()); });
-      if (--*missing == 0) then(*all);
-    });
+outcome<loads_by_member> gather_loads(const services& with, const std::vector<member_facts>& members) {
+  const auto request = member_wide_request(internal_header(), [](request_builder ask) { ask.setMeasureLoad(); });
+  const std::vector<awaited<outcome<member_reply>>> replies(members.size());
+  for (size_t i = 0; i < members.size(); ++i) call_member(with, members[i].id, request, replies[i]);
+
+  loads_by_member loads;
+  for (size_t i = 0; i < members.size(); ++i) {
+    const auto reply = replies[i].get();
+    if (!reply)
+      return fail(reply.error().code,
+                  "Cannot measure cluster member \"" + members[i].name + "\": " + reply.error().message);
+    loads[members[i].id] = copy_of<schema::MemberLoad>(reply->view()->getLoad());
+  }
+  return loads;
 }
 
 struct balancing_move {
@@ -134,18 +135,12 @@ outcome<void> run_rebalancing(job_context& job, const rebalance_record& plan, bo
 
 } // namespace
 
-void find_rebalancing(services& with, caf::event_based_actor* self, const message<schema::RebalancePost>& request,
-                      const std::function<void(const outcome<rebalance_record>&)>& then) {
-  auto members = request.read([&](auto post) { return members_to_rebalance(with.db.read(), post); });
-  if (!members) return then(tl::unexpected{members.error()});
-  gather_loads(with, self, *members, [&with, self, request, then](const outcome<loads_by_member>& loads) {
-    if (!loads) return then(tl::unexpected{loads.error()});
-    auto plan = [&db = with.db, request, loads]() -> outcome<rebalance_record> {
-      auto input =
-          request.read([&](auto post) { return read_rebalance_input(db.read(), *loads, post, now_seconds()); });
-      return plan_rebalancing(input);
-    };
-    on_blocking_thread(self, with, plan, then);
+outcome<rebalance_record> find_rebalancing(services& with, const message<schema::RebalancePost>& request) {
+  const auto members = TRY(members_to_rebalance(with.db.read(), *request.view()));
+  const auto loads = TRY(gather_loads(with, members));
+  return run_blocking(with.blocking, [&]() -> outcome<rebalance_record> {
+    const auto input = read_rebalance_input(with.db.read(), loads, *request.view(), now_seconds());
+    return plan_rebalancing(input);
   });
 }
 
@@ -164,28 +159,26 @@ outcome<void> resume_rebalancing(job_context& job) {
   return run_rebalancing(job, TRY(message_from<schema::RebalancePlan>(metadata.at("plan"))), true);
 }
 
-void rebalance_timer::check(const job_starter& begin) {
-  std::chrono::minutes interval{server_number(with_.db.read(), "cluster.rebalance.interval")};
-  auto now = std::chrono::steady_clock::now();
-  if (is_running_) return;
-  if (interval.count() == 0 || !with_.cluster->now().leads()) return last_.reset(), end({});
+void rebalance_timer::check() {
+  const std::chrono::minutes interval{server_number(with_.db.read(), "cluster.rebalance.interval")};
+  if (runs_.is_running()) return;
+  if (interval.count() == 0 || !with_.cluster->now().leads()) {
+    last_.reset();
+    return report({});
+  }
+  const auto now = std::chrono::steady_clock::now();
   if (last_ && now - *last_ < interval - timer_slack) return;
   last_ = now;
-  is_running_ = true;
-  find_rebalancing(with_, self_, {}, [me = shared_from_this(), begin](const outcome<rebalance_record>& plan) {
-    if (!plan || plan->read([](auto p) { return p.getMoves().size() == 0; })) return me->end(plan.map([](auto&&) {}));
-    auto request = rebalancing_job(*plan, internal_header());
-    request.run = [me, run = request.run](job_context& job) {
-      auto done = run(job);
-      me->end(done);
-      return done;
-    };
-    begin(std::move(request), [me](const outcome<void>& refused) { me->end(refused); });
-  });
+  runs_.request();
 }
 
-void rebalance_timer::end(const outcome<void>& how) {
-  is_running_ = false;
+outcome<void> rebalance_timer::rebalance() {
+  const auto plan = TRY(find_rebalancing(with_, {}));
+  if (plan.view()->getMoves().size() == 0) return {};
+  return run_operation(self_, with_, role::moves, rebalancing_job(plan, internal_header()));
+}
+
+void rebalance_timer::report(const outcome<void>& how) {
   if (!how && how.error().code != fault::busy && how.error().code != fault::cancelled)
     raise_warning(with_, not_rebalanced_warning, "", rebalance_url, how.error().message);
   else if (how && !open_warnings(with_.db.read(), not_rebalanced_warning).empty())

@@ -72,11 +72,6 @@ std::string marks_to_keep(const snapshot& records, const std::vector<wave>& wave
   return out;
 }
 
-to_instance instance_with(const std::string& id) {
-  const auto slash = id.find('/');
-  return {id.substr(0, slash), id.substr(slash + 1)};
-}
-
 int64_t last_boot_of(const snapshot& records, const std::string& id) {
   return load<schema::InstanceStatus>(records, table::statuses, id).value_or(status_record{}).view()->getBootedAt();
 }
@@ -107,7 +102,7 @@ std::vector<std::string> missing_parents_of(const snapshot& records, const std::
 }
 
 void warn_of_failed_autostart(const services& services, const std::string& id, const error& cause) {
-  const auto [project, name] = instance_with(id);
+  const auto [project, name] = instance_with_key(id);
   raise_warning(services, warnings::autostart_failed, project, "/1.0/instances/" + name, cause.message);
 }
 
@@ -136,7 +131,7 @@ bool awaits_automatic_start(const snapshot& records, schema::InstanceSpec::Reade
 
 outcome<void> host_power::change_state(const std::string& id, const envelope<schema::ChangeInstanceState>& request) {
   auto done =
-      run_operation_on_fiber(fibers_.self, services_, role::instances, letter_to_instance{instance_with(id), request});
+      run_operation(fibers_.self, services_, role::instances, letter_to_instance{instance_with_key(id), request});
   if (!done) log().warn("Instance {} did not start or stop with the host: {}", id, done.error().message);
   return done;
 }
@@ -181,7 +176,7 @@ void host_power::start_with_retries(const std::string& id, int attempts) {
   while (!runs_now(services_.db.read(), id)) { // after a boot, the status may still be that of the last one
     const auto spec = load<schema::InstanceSpec>(services_.db.read(), table::instances, id);
     const auto started =
-        change_state(id, change_to(instance_with(id).project, "start", spec && spec->view()->getStateful()));
+        change_state(id, change_to(instance_with_key(id).project, "start", spec && spec->view()->getStateful()));
     const auto last_boot = last_boot_of(services_.db.read(), id); // an attempt that was undone may have booted it
     if (started || runs_now(services_.db.read(), id) || !is_still_due(services_.db.read(), id, last_boot)) return;
 
@@ -227,13 +222,10 @@ bool host_power::await_missing_parent(const std::string& id, std::optional<std::
 
 // ---- the shutdown
 
-void host_power::stop_instances(std::function<void()> then) {
-  fibers_.run([this, then = std::move(then)] {
-    const auto waves = waves_to_stop(services_.db.read());
-    announce_shutdown(joined(instances_in_waves(waves), ","));
-    run_waves(waves, std::bind_front(&host_power::stop, this));
-    then();
-  });
+void host_power::stop_instances() {
+  const auto waves = waves_to_stop(services_.db.read());
+  announce_shutdown(joined(instances_in_waves(waves), ","));
+  run_waves(waves, std::bind_front(&host_power::stop, this));
 }
 
 // If the host does not come back, other members start these instances. Without a majority, it goes down all the same.
@@ -249,7 +241,7 @@ void host_power::announce_shutdown(const std::string& running) {
 }
 
 void host_power::stop(const std::string& id, std::chrono::seconds timeout) {
-  const auto project = instance_with(id).project;
+  const auto project = instance_with_key(id).project;
   auto options = temporary_stop;
   options.timeout_s = timeout.count();
 

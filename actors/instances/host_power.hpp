@@ -25,8 +25,8 @@ public:
   /// Starts the instances in the background. `cut_off`: those that ran when the host lost power or crashed. A start is
   /// tried three times, and then raises a warning. The next daemon tries again.
   void start_instances(std::set<std::string> cut_off);
-  /// Calls `then` when all instances are down. The next daemon starts them again.
-  void stop_instances(std::function<void()> then);
+  /// For a fiber: returns when all instances are down. The next daemon starts them again.
+  void stop_instances();
 
 private:
   using wave_action = std::function<void(const std::string& id, std::chrono::seconds timeout)>;

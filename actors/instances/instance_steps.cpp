@@ -1,5 +1,6 @@
 #include "actors/instances/instance_steps.hpp"
 
+#include "actors/records/names.hpp"
 #include "messages/instance_steps.capnp.h"
 
 namespace troupe {
@@ -25,6 +26,11 @@ void describe_stop(mail::HaltStep::Builder arguments, const stop_options& option
 }
 
 } // namespace
+
+to_instance instance_with_key(std::string_view key) {
+  const auto slash = key.find('/');
+  return {std::string{key.substr(0, slash)}, std::string{key.substr(slash + 1)}};
+}
 
 saga_step halt_step(const to_instance& whom, const stop_options& options, const std::string& action) {
   return step_for<mail::HaltStep>(
@@ -60,6 +66,17 @@ saga_step wake_step(const to_instance& whom) {
 saga_step hold_step(std::string kind, const to_instance& whom, bool pauses) {
   return step_for<mail::HoldStep>(std::move(kind), whom,
                                   [&](mail::HoldStep::Builder arguments) { arguments.setStill(flag_text(pauses)); });
+}
+
+saga_step forget_step(const to_instance& whom, schema::InstanceType type, const std::string& renamed_to) {
+  return step_for<mail::ForgetStep>("instance.forget", whom, [&](mail::ForgetStep::Builder arguments) {
+    arguments.setType(std::string{word_of(type)});
+    arguments.setLogsTo(renamed_to);
+  });
+}
+
+saga_step expect_step(const to_instance& whom) {
+  return {"instance.expect", forget_step(whom, schema::InstanceType::VIRTUAL_MACHINE).args};
 }
 
 } // namespace troupe

@@ -2,7 +2,7 @@
 
 #include "actors/operations/saga.hpp"
 
-// The steps of sagas that the actor of an instance runs. messages/instance_steps.capnp has their arguments.
+// The steps of sagas that concern an instance. messages/instance_steps.capnp has their arguments.
 
 namespace troupe {
 
@@ -10,6 +10,9 @@ namespace troupe {
 struct to_instance {
   std::string project, name;
 };
+
+/// `key`: PROJECT/NAME.
+to_instance instance_with_key(std::string_view key);
 
 /// How an instance is stopped. Unless the stop is forced, the guest gets its stop signal and has time to shut down.
 struct stop_options {
@@ -39,5 +42,10 @@ saga_step wake_step(const to_instance& whom);
 
 /// `kind`: instance.hold or instance.release. `pauses`: the guest is paused, instead of only holding back its writes.
 saga_step hold_step(std::string kind, const to_instance& whom, bool pauses);
+
+/// Removes what the instance has outside of its volume. `renamed_to`: the key of the instance that gets its logs.
+saga_step forget_step(const to_instance& whom, schema::InstanceType type, const std::string& renamed_to = "");
+/// Announces a VM that arrives by live migration, and runs before it has a record.
+saga_step expect_step(const to_instance& whom);
 
 } // namespace troupe

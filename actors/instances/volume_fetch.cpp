@@ -2,6 +2,7 @@
 
 #include "actors/config/volume_content.hpp"
 #include "actors/messaging/member_requests.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 namespace {
@@ -16,6 +17,26 @@ volumes_by_key elsewhere_for(const snapshot& records, const header& head, const 
            !check_seen_volumes(head.who, head.project, {}, {device});
   });
   return following_volumes(records, head.project, instance, devices);
+}
+
+outcome<void> fetch_volume(services& with, const principal& caller, const volume_record& record) {
+  const auto place = place_of(record);
+  const auto owner = member_of(record);
+  const auto owner_name = shown_location(with.db.read(), location_of_member(owner));
+  auto head = std::make_shared<header>(header{caller, place.project});
+  head->who.level = trust::full; // the client does not choose the member, so it needs no permission to
+  const auto request = request_about(head, place.name, [&](request_builder ask) {
+    ask.setPool(place.pool);
+    auto move = ask.initMoveVolume();
+    move.setFrom(owner_name);
+    move.setTo(own_name(with.db.read(), {}));
+  });
+  const auto moved = call_member_and_wait(with, owner, request).and_then([&](const member_reply& begun) {
+    return call_member_and_wait(with, owner, await_request(operation_in(begun)));
+  });
+  if (moved) return {};
+  return fail(moved.error().code, "Storage volume \"" + place.name + "\" cannot move here from cluster member \"" +
+                                      owner_name + "\": " + moved.error().message);
 }
 
 } // namespace
@@ -35,32 +56,9 @@ volumes_by_key volumes_to_fetch(const snapshot& records, const envelope<schema::
   });
 }
 
-void fetch_volumes(caf::event_based_actor* self, services& with, const header& asked, volumes_by_key volumes,
-                   const std::function<void(const outcome<void>&)>& then) {
-  if (volumes.empty()) return then({});
-  auto record = std::move(volumes.extract(volumes.begin()).mapped());
-  auto where = place_of(record);
-  auto records = with.db.read();
-  auto from = shown_location(records, location_of_member(member_of(record)));
-  auto head = std::make_shared<header>(header{asked.who, where.project});
-  head->who.level = trust::full; // the client does not choose the member, so it needs no permission to
-  auto moved = [=, &with](const outcome<member_reply>& done) {
-    if (!done)
-      return then(fail(done.error().code, "Storage volume \"" + where.name +
-                                              "\" cannot move here from cluster member \"" + from +
-                                              "\": " + done.error().message));
-    fetch_volumes(self, with, *head, volumes, then);
-  };
-  auto begun = [=, &with](const outcome<member_reply>& move) {
-    move ? call_member(self, with, member_of(record), await_request(operation_in(*move)), moved) : moved(move);
-  };
-  auto request = request_about(head, where.name, [&](request_builder ask) {
-    ask.setPool(where.pool);
-    auto move = ask.initMoveVolume();
-    move.setFrom(from);
-    move.setTo(own_name(records, {}));
-  });
-  call_member(self, with, member_of(record), request, begun);
+outcome<void> fetch_volumes(services& with, const principal& caller, const volumes_by_key& volumes) {
+  for (const auto& [key, record] : volumes) TRY(fetch_volume(with, caller, record));
+  return {};
 }
 
 } // namespace troupe

@@ -12,8 +12,7 @@ namespace troupe {
 volumes_by_key volumes_to_fetch(const snapshot& records, const envelope<schema::CreateInstance>& request);
 volumes_by_key volumes_to_fetch(const snapshot& records, const envelope<schema::UpdateInstance>& request,
                                 const std::string& instance);
-/// Moves them here, one after the other. `then` runs in the actor, which must handle `resume`.
-void fetch_volumes(caf::event_based_actor* self, services& with, const header& asked, volumes_by_key volumes,
-                   const std::function<void(const outcome<void>&)>& then);
+/// For a fiber: moves them here, one after the other.
+outcome<void> fetch_volumes(services& with, const principal& caller, const volumes_by_key& volumes);
 
 } // namespace troupe

@@ -11,14 +11,6 @@ void call_member(const services& with, member_id whom, member_request what, memb
   with.io.post([then = std::move(then)] { then(fail(fault::unavailable, "The server is stopping")); });
 }
 
-void call_member(caf::event_based_actor* self, const services& with, member_id whom, member_request what,
-                 member_then then) {
-  call_member(with, whom, std::move(what),
-              [back = handle_of(self), then = std::move(then)](const outcome<member_reply>& got) {
-                post(back, resume{[then, got] { then(got); }});
-              });
-}
-
 outcome<member_reply> call_member_and_wait(const services& with, member_id whom, member_request what) {
   awaited<outcome<member_reply>> result;
   call_member(with, whom, std::move(what), result);

@@ -32,10 +32,7 @@ using member_then = std::function<void(const outcome<member_reply>&)>;
 /// have what ours have now, and the reply waits until ours have what it has changed. fault::unavailable if the member
 /// does not answer, or goes offline meanwhile. Any thread; `then` runs on the loop's thread.
 void call_member(const services& with, member_id whom, member_request what, member_then then);
-/// The same, and `then` runs in the actor, which has to take `resume`.
-void call_member(caf::event_based_actor* self, const services& with, member_id whom, member_request what,
-                 member_then then);
-/// The same for a job.
+/// The same for a fiber, or a thread that may block.
 outcome<member_reply> call_member_and_wait(const services& with, member_id whom, member_request what);
 
 struct member_rest_request {

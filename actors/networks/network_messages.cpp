@@ -1,7 +1,8 @@
+#include "actors/messaging/fiber_requests.hpp"
 #include "actors/networks/networks.hpp"
-#include "actors/operations/helper_steps.hpp"
 #include "persist/tables.hpp"
 #include "runtime/base/text.hpp"
+#include "runtime/base/uuid.hpp"
 
 namespace troupe {
 
@@ -38,7 +39,8 @@ saga_step refresh_step(const record_key& changed) {
 }
 
 void announce_status(caf::event_based_actor* self, const services& with, const std::string& key) {
-  perform_steps(self, with, {refresh_step({table::network_status, key})}, [](const outcome<void>&) {});
+  const step_act refresh{make_uuid_v7(), internal_header(), refresh_step({table::network_status, key})};
+  request_and_ignore(self, with.find(role::networks), refresh); // what fails raises its own warning
 }
 
 dhcp_host attach_nic::host() const {

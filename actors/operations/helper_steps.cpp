@@ -7,6 +7,24 @@
 #include "runtime/base/uuid.hpp"
 
 namespace troupe {
+namespace {
+
+caf::actor handler_of(const services& with, const saga_step& step) {
+  return with.find(find_step_kind(step.kind)->performer);
+}
+
+step_act unjournaled(const saga_step& step) {
+  const header head{.project = std::string{get(step.args, "project", "default")}};
+  return {make_uuid_v7(), std::make_shared<header>(head), step};
+}
+
+std::optional<batch> change_in(const step_done& done) {
+  auto change = decode(done->getMore());
+  if (change.writes.empty() && change.events.empty()) return std::nullopt;
+  return change;
+}
+
+} // namespace
 
 outcome<void> outcome_of(const operation_record& ended) {
   return ended.read([](schema::Operation::Reader op) -> outcome<void> {
@@ -15,21 +33,11 @@ outcome<void> outcome_of(const operation_record& ended) {
   });
 }
 
-void run_operation(caf::event_based_actor* self, const services& with, role whom, question<operation_record> request,
-                   std::function<void(outcome<void>)> then) {
-  auto ended = [then = std::move(then)](const outcome<operation_record>& record) { then(record.and_then(outcome_of)); };
-  ask<operation_record>(
-      self, with.find(whom), std::move(request), [self, &with, ended](const outcome<operation_record>& begun) {
-        begun ? ask<operation_record>(self, with.find(role::operations), await_operation{id_of(*begun)}, ended)
-              : ended(begun);
-      });
-}
-
-outcome<void> run_operation_on_fiber(caf::event_based_actor* self, const services& services, role whom,
-                                     question<operation_record> request) {
-  const auto begun = TRY(await_reply<operation_record>(self, services.find(whom), std::move(request)));
+outcome<void> run_operation(caf::event_based_actor* self, const services& with, role whom,
+                            question<operation_record> request) {
+  const auto begun = TRY(await_reply<operation_record>(self, with.find(whom), std::move(request)));
   const await_operation end{id_of(begun)};
-  return await_reply<operation_record>(self, services.find(role::operations), end).and_then(outcome_of);
+  return await_reply<operation_record>(self, with.find(role::operations), end).and_then(outcome_of);
 }
 
 outcome<void> run_operation_and_wait(const services& with, role whom, question<operation_record> request) {
@@ -42,22 +50,23 @@ outcome<void> run_operation_and_wait(const services& with, role whom, question<o
       .and_then(outcome_of);
 }
 
-void perform_steps(caf::event_based_actor* self, const services& with, std::vector<saga_step> steps,
-                   std::function<void(outcome<void>)> then) {
-  if (steps.empty()) return then({});
-  auto head = std::make_shared<header>();
-  head->project = get(steps.front().args, "project", "default");
-  step_act act{make_uuid_v7(), head, steps.front()};
-  steps.erase(steps.begin());
-  auto go_on = [self, &with, steps = std::move(steps), then = std::move(then)](const outcome<void>& done) {
-    done ? perform_steps(self, with, steps, then) : then(done);
-  };
-  ask<step_done>(self, with.find(find_step_kind(act.kind())->performer), act,
-                 [self, &with, go_on](const outcome<step_done>& done) {
-                   if (!done) return go_on(tl::unexpected{done.error()});
-                   auto more = decode((*done)->getMore());
-                   more.writes.empty() && more.events.empty() ? go_on({}) : commit(self, with, more, go_on);
-                 });
+outcome<operation_record> begin_operation(caf::event_based_actor* self, const services& with,
+                                          const std::shared_ptr<saga>& plan) {
+  return await_reply<operation_record>(self, with.find(role::operations), begin_saga{plan});
+}
+
+outcome<void> perform_steps(caf::event_based_actor* self, const services& with, const std::vector<saga_step>& steps) {
+  for (const auto& step : steps) {
+    const auto done = TRY(await_reply<step_done>(self, handler_of(with, step), unjournaled(step)));
+    if (const auto change = change_in(done)) TRY(await_commit(self, with, *change));
+  }
+  return {};
+}
+
+outcome<void> perform_step_and_wait(const services& with, const saga_step& step) {
+  const auto done = TRY(read_answer<step_done>(ask_and_wait(with.system, handler_of(with, step), unjournaled(step))));
+  const auto change = change_in(done);
+  return change ? commit_and_wait(with, *change) : outcome<void>{};
 }
 
 } // namespace troupe

@@ -45,8 +45,9 @@ constexpr step_kind rows[] = {
     {"volume.destroy", role::pools}, // (after the commit)
     {"volume.rename", role::pools, "rename the volume back"},
     {"image.unload", role::pools}, // unpacked volumes of an image (after the commit)
-    {"instance.expect", role::instances, "stop expecting the instance"}, // one that runs comes from another server
-    {"instance.find", role::instances}, // whether one whose record was lost runs; nothing to undo
+    {"instance.expect", role::instances, "stop expecting the instance", false, capnp::typeId<mail::ForgetStep>()},
+    // Finds out whether an instance whose record was lost still runs.
+    {"instance.find", role::instances, "", false, capnp::typeId<mail::FindStep>()},
     {"instance.boot", role::instances, "kill the instance", false, capnp::typeId<mail::BootStep>()},
     {"instance.halt", role::instances, "", cuts, capnp::typeId<mail::HaltStep>()}, // an undo does not start it again
     {"instance.freeze", role::instances, "unfreeze the instance", false, capnp::typeId<mail::InstanceStep>()},
@@ -65,18 +66,19 @@ constexpr step_kind rows[] = {
     {"instance.receive", role::doors, "destroy the volumes", cuts}, // with depart and settle: also of custom volumes
     {"instance.serve", role::doors, "", cuts,
      capnp::typeId<mail::AcquireVolume>()}, // migrations read this copy, and those of the custom volumes
-    {"instance.depart", role::moves,
-     "keep the instance on this member, unless the target has received it"}, // to another member
+    {"instance.depart", role::moves, "keep the instance on this member, unless the target has received it", false,
+     capnp::typeId<mail::DepartStep>()},
     {"instance.close", role::instances, "allow access to the instance's files again", false,
      capnp::typeId<mail::InstanceStep>()}, // before it departs
-    {"instance.reach", role::lease},       // whether this member can take it over from a lost one; nothing to undo
-    {"instance.take", role::lease},        // its volumes become this member's (after the commit)
+    // The first checks that this member can take the volumes over, and the second takes them (after the commit).
+    {"instance.reach", role::lease, "", false, capnp::typeId<mail::TakeoverStep>()},
+    {"instance.take", role::lease, "", false, capnp::typeId<mail::TakeoverStep>()},
     {"instance.replaced", role::lease, "", false,
      capnp::typeId<mail::ReplacedStep>()}, // a takeover need not replace its volume any more (after the commit)
     {"instance.settle", role::doors},      // replaced snapshots' volumes go, the sender is told (after the commit)
     // It gets what its profiles say now (after the commit).
     {"instance.follow", role::instances, "", false, capnp::typeId<mail::FollowStep>()},
-    {"instance.forget", role::instances}, // logs and leases (after the commit)
+    {"instance.forget", role::instances, "", false, capnp::typeId<mail::ForgetStep>()}, // (after the commit)
     {"backup.pack", role::archives, "remove the backup file", cuts},
     {"backup.unpack", role::archives, "", cuts}, // into volumes that the saga has made
     {"backup.forget", role::archives},           // remove the file (after the commit)

@@ -7,6 +7,7 @@
 #include "actors/storage/volume_backup.hpp"
 #include "actors/storage/volume_plans.hpp"
 #include "actors/storage/volume_snapshots.hpp"
+#include "messages/instance_steps.capnp.h"
 
 namespace troupe {
 
@@ -33,10 +34,15 @@ saga_step evict_step(const snapshot& records, member_id lost, const std::string&
 void take_after_commit(saga& plan, const snapshot& records, const volume_record& record) {
   auto where = place_of(record);
   auto holders = possible_holders(records, member_of(record), where.pool, where.key());
-  config_map args{{"project", where.project}, {"name", where.name}, {"pool", where.pool},
-                  {"custom", "true"},         {"holders", holders}, {"volumes", where.volume(content_of(record))}};
   plan.commit.writes.push_back({table::counters, takeover_note(where.key()), holders});
-  plan.after.push_back({"instance.take", args});
+  plan.after.push_back(typed_step<mail::TakeoverStep>("instance.take", [&](mail::TakeoverStep::Builder step) {
+    step.setProject(where.project);
+    step.setName(where.name);
+    step.setCustom("true");
+    step.setPool(where.pool);
+    step.setHolders(holders);
+    step.setVolumes(where.volume(content_of(record)));
+  }));
 }
 
 void add_volume_taking(saga& plan, const snapshot& records, const volume_record& record) {

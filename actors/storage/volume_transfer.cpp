@@ -11,6 +11,7 @@
 #include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_plans.hpp"
 #include "actors/storage/volume_taking.hpp"
+#include "messages/instance_steps.capnp.h"
 #include "messages/json_read.hpp"
 #include "messages/time.hpp"
 #include "messages/try.hpp"
@@ -259,9 +260,15 @@ outcome<std::shared_ptr<saga>> plan_volume_departure(const snapshot& records, co
   if (is_shared) plan->before.push_back(release_step(record));
   auto snapshots = snapshot_volumes(records, where);
   auto volumes = where.volume(content_of(record)) + (snapshots.empty() ? "" : "," + snapshots);
-  plan->before.push_back(
-      transfer_step("instance.depart", where, {{"volumes", volumes}, {"to", location_of_member(to.id)}}));
-  if (is_shared) plan->before.back().args.emplace("shared", "true");
+  plan->before.push_back(typed_step<mail::DepartStep>("instance.depart", [&](mail::DepartStep::Builder step) {
+    step.setProject(where.project);
+    step.setName(where.name);
+    step.setCustom("true");
+    step.setPool(where.pool);
+    step.setVolumes(volumes);
+    step.setTo(location_of_member(to.id));
+    if (is_shared) step.setShared("true");
+  }));
   return plan;
 }
 

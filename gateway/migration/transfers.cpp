@@ -67,16 +67,6 @@ outcome<void> tell_source(services& with, const outgoing& what,
       ask_and_wait(with.system, with.find(role::instances), letter_to_instance{{what.project, what.name}, request}));
 }
 
-/// Without an operation, which would wait for other operations of the instance, such as its departure. Blocks.
-outcome<void> run_one_step(services& with, const saga_step& step) {
-  step_act act{make_uuid_v7(), std::make_shared<header>(header{.project = std::string{get(step.args, "project")}}),
-               step};
-  auto more =
-      decode(TRY(read_answer<step_done>(ask_and_wait(with.system, with.find(role::instances), act)))->getMore());
-  if (more.writes.empty() && more.events.empty()) return {};
-  return commit_and_wait(with, more);
-}
-
 /// It may have ended already: by a signal, or because its move between members has stopped it.
 outcome<void> stop_migrated_vm(services& with, const outgoing& what) {
   auto done = change_state(with, what, stop_request(what.project, forced_stop));
@@ -95,7 +85,7 @@ void release_after_stop(storage_driver& driver, const volume_id& volume) {
 outcome<void> hand_over_vm(services& with, transfer_link& to, const outgoing& what, const handover_terms& terms) {
   bool confirms_early = terms.awaits_stop && !what.departs;
   const auto abandon = halt_step({what.project, what.name}, forced_stop, "abandon");
-  auto ended = what.departs ? outcome<void>{} : run_one_step(with, abandon);
+  auto ended = what.departs ? outcome<void>{} : perform_step_and_wait(with, abandon);
   if (ended && !confirms_early) ended = stop_migrated_vm(with, what);
   for (const auto& [driver, volume] : terms.shared)
     if (ended && driver->traits().mounts) release_after_stop(*driver, volume);
@@ -106,14 +96,14 @@ outcome<void> hand_over_vm(services& with, transfer_link& to, const outgoing& wh
 /// Resumes the VM ahead of the saga's own step, which reports a failure, and waits until its source has stopped.
 void resume_and_await_source(services& with, const step_act& act, transfer_link& source) {
   const auto wake = wake_step({std::string{act.arg("project")}, std::string{act.arg("name")}});
-  if (run_one_step(with, wake)) static_cast<void>(source.control().receive(end_time));
+  if (perform_step_and_wait(with, wake)) static_cast<void>(source.control().receive(end_time));
 }
 
 /// Asks the container to shut down, and kills it after its grace period.
 outcome<void> stop_container(services& with, const outgoing& what) {
   const auto has_stopped = [&] { return state_of_source(with.db.read(), what) == instance_state::STOPPED; };
   if (has_stopped()) return {};
-  const auto stopped = what.departs ? run_one_step(with, departure_halt_step({what.project, what.name}))
+  const auto stopped = what.departs ? perform_step_and_wait(with, departure_halt_step({what.project, what.name}))
                                     : change_state(with, what, stop_request(what.project, graceful_stop));
   return has_stopped() ? outcome<void>{} : stopped;
 }

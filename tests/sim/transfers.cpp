@@ -1,6 +1,7 @@
 #include "tests/sim/transfers.hpp"
 
 #include "actors/instances/guest.hpp"
+#include "actors/instances/instance_steps.hpp"
 #include "actors/instances/plans/instance_receive.hpp"
 #include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -40,12 +41,7 @@ std::shared_ptr<simulated_transfer>& transfer_of(const std::string& operation) {
 }
 
 outcome<void> stop_before_last_round(services& with, const outgoing& what) {
-  saga_step halt{
-      "instance.halt",
-      {{"project", what.project}, {"name", what.name}, {"action", "stop"}, {"departs", "true"}, {"timeout", "30"}}};
-  awaited<outcome<void>> done;
-  with.system.spawn<caf::hidden>([&](caf::event_based_actor* self) { perform_steps(self, with, {halt}, done); });
-  return done.get();
+  return perform_step_and_wait(with, departure_halt_step({what.project, what.name}));
 }
 
 outcome<void> send_volume(services& with, const sending& order, simulated_transfer& transfer) {

@@ -2,6 +2,7 @@
 #include "actors/instances/host/instance_fence.hpp"
 #include "actors/instances/running/conditions.hpp"
 #include "actors/instances/running/running_guest.hpp"
+#include "actors/messaging/retry.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/child.hpp"
@@ -16,7 +17,7 @@ using namespace std::chrono_literals;
 
 constexpr auto start_commit_patience = 10s; // bounded, because the undo of a start waits for the exit
 constexpr auto last_vm_event_patience = 250ms;
-constexpr auto init_search_pause = 5s, refused_deletion_pause = 2s;
+constexpr auto init_search_pause = 5s;
 
 void warn_of_hanging(const instance& me, const std::vector<pid_t>& processes) {
   std::vector<std::string> numbers;
@@ -129,13 +130,13 @@ void lifecycle::delete_if_ephemeral() {
       if (token.expired()) return fail(fault::precondition, "The instance was started again");
       return plan_ephemeral_deletion(me_);
     };
-    for (;; pause_for(refused_deletion_pause)) {
+    // Any other refusal means that the instance is gone, or is no longer to be deleted.
+    static_cast<void>(retry_when_unblocked(me_.services, {fault::unavailable, fault::busy}, std::nullopt, [&] {
       me_.move_guard.prepare_deletion();
       const awaited<outcome<operation_record>> deletion;
       me_.changes.add(plan, deletion);
-      const auto begun = deletion.get();
-      if (begun || (begun.error().code != fault::unavailable && begun.error().code != fault::busy)) return;
-    }
+      return deletion.get().map([](const operation_record&) {});
+    }));
   });
 }
 

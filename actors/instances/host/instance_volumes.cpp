@@ -2,6 +2,7 @@
 
 #include "actors/config/device_options.hpp"
 #include "actors/instances/host/exclusive_disks.hpp"
+#include "actors/messaging/actor_fibers.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/messaging/pool_drivers.hpp"
 #include "actors/operations/operation_record.hpp"
@@ -155,16 +156,16 @@ void check_ceph_disks(const services& with) {
 }
 
 // A container's mount ends a moment after its stop, so an RBD device may still be open.
-void release_unused_ceph_disks(caf::event_based_actor* self, services& with, std::chrono::milliseconds pause) {
-  constexpr std::chrono::milliseconds pause_max = std::chrono::minutes{1};
-  on_blocking_thread(
-      self, with, [directory = ceph_disks_directory(with)] { return release_ceph_disks(directory); },
-      [self, &with, pause, pause_max](const outcome<void>& done) {
-        if (done) return;
-        if (pause > pause_max)
-          return log().warn("A Ceph disk that no instance has is unmapped later: {}", done.error().message);
-        send_later(self, pause, resume{[self, &with, pause] { release_unused_ceph_disks(self, with, pause * 2); }});
-      });
+void release_unused_ceph_disks(services& with) {
+  constexpr std::chrono::minutes pause_max{1};
+  const auto directory = ceph_disks_directory(with);
+  for (std::chrono::milliseconds pause{100};; pause *= 2) {
+    const auto released = run_blocking(with.blocking, [&] { return release_ceph_disks(directory); });
+    if (released) return;
+    if (pause > pause_max)
+      return log().warn("A Ceph disk that no instance has is unmapped later: {}", released.error().message);
+    pause_for(pause);
+  }
 }
 
 } // namespace troupe

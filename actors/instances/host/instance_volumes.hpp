@@ -22,9 +22,8 @@ outcome<disk_volume> mount_for_files(const services& with, const volume_record& 
 struct ceph_disk_unused {};
 /// Sends it, if this server has ever had a Ceph disk. Any thread.
 void check_ceph_disks(const services& with);
-/// Unmaps and unmounts the Ceph disks that no instance has. After a failure, it tries again with growing pauses.
-void release_unused_ceph_disks(caf::event_based_actor* self, services& with,
-                               std::chrono::milliseconds pause = std::chrono::milliseconds{100});
+/// For a fiber: unmaps and unmounts the Ceph disks that no instance has. It retries a failure for two minutes.
+void release_unused_ceph_disks(services& with);
 
 /// Writes out the read-only volumes of shared pools, which other members may read from now on. Blocks.
 outcome<void> sync_for_readers(const services& with, const device_map& devices, const instance_volumes& volumes);

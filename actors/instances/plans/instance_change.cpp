@@ -288,7 +288,7 @@ outcome<std::shared_ptr<saga>> plan_delete(const instance_facts& me, const delet
   plan->after.push_back({"volume.destroy", {{"pool", pool}, {"volume", me.volume()}}});
   forget_snapshots(*plan, records, me);
   forget_backups(*plan, records, me);
-  plan->after.push_back(step_of(me, "instance.forget", {{"type", std::string{word_of(me.type)}}}));
+  plan->after.push_back(forget_step({me.project, me.name}, me.type));
   return plan;
 }
 

@@ -24,6 +24,7 @@
 #include "backends/image/archives.hpp"
 #include "backends/instance/qemu/guest_hardware.hpp"
 #include "backends/storage/storage_driver.hpp"
+#include "messages/instance_steps.capnp.h"
 #include "messages/try.hpp"
 #include "persist/log_record.hpp"
 #include "runtime/base/uuid.hpp"
@@ -241,7 +242,8 @@ outcome<void> take_found(saga& plan, const import_backup& request, const spec_re
   volume = {"volume.check", {{"pool", request.pool}, {"volume", request.found->volume}}};
   plan.kind = "instance.recover";
   plan.description = "Recovering instance";
-  plan.before.push_back({"instance.find", {{"project", request.head->project}}});
+  plan.before.push_back(
+      typed_step<mail::FindStep>("instance.find", [&](auto step) { step.setProject(request.head->project); }));
   plan.input = std::make_shared<const spec_record>(record);
   return {};
 }

@@ -260,8 +260,7 @@ outcome<std::shared_ptr<saga>> plan_rename(const instance_facts& me, const envel
     tell(*plan, m, head);
     if (m.changes_key()) {
       move_backups(*plan, records, me, m.to.project, m.to.name);
-      plan->after.push_back(
-          step_of(me, "instance.forget", {{"type", std::string{word_of(me.type)}}, {"logs_to", m.to.key()}}));
+      plan->after.push_back(forget_step({me.project, me.name}, me.type, m.to.key()));
     }
     return plan;
   });

@@ -125,7 +125,7 @@ void receive_running(saga& plan, const to_instance& whom, saga_step receive, con
   auto boot = who;
   boot.insert({{"action", "arrive"}, {"spec", to_hex(spec.bytes())}});
   receive.args.emplace("live", "true");
-  plan.before.push_back({"instance.expect", who});
+  plan.before.push_back(expect_step(whom));
   plan.before.push_back(std::move(receive));
   plan.before.push_back({"instance.boot", boot});
   who.emplace("arrived", "true");

@@ -17,6 +17,7 @@
 #include "actors/records/versioned_ids.hpp"
 #include "actors/storage/volume_options.hpp"
 #include "actors/storage/volume_taking.hpp"
+#include "messages/instance_steps.capnp.h"
 #include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 
@@ -131,19 +132,22 @@ void add_volume_takeover(saga& plan, const snapshot& records, const to_instance&
   auto key = in_project(whom.project, whom.name);
   auto [pool, type] = spec.read([](auto s) { return std::pair{text(s.getPool()), s.getType()}; });
   auto holders = possible_holders(records, other_owner(records, key), pool, key);
-  config_map args{{"project", whom.project},
-                  {"name", whom.name},
-                  {"pool", pool},
-                  {"holders", holders},
-                  {"volumes", all_volumes(records, whom, type)}};
+  auto volumes = all_volumes(records, whom, type);
   std::string replacement{records.get(table::counters, replacement_note(key)).value_or("")};
   auto kept = replacement.empty() ? "" : take_pending_entry(plan, records, key, pool);
   for (const auto& more : {replacement, kept})
-    if (!more.empty()) args["volumes"] += ',' + more;
+    if (!more.empty()) volumes += ',' + more;
+  const auto describe = [&](mail::TakeoverStep::Builder step) {
+    step.setProject(whom.project);
+    step.setName(whom.name);
+    step.setPool(pool);
+    step.setHolders(holders);
+    step.setVolumes(volumes);
+  };
   plan.resources = resources_of(type, whom.project, whom.name);
-  plan.before.push_back({"instance.reach", args});
+  plan.before.push_back(typed_step<mail::TakeoverStep>("instance.reach", describe));
   plan.commit.writes.push_back({table::counters, takeover_note(key), holders});
-  plan.after.push_back({"instance.take", args});
+  plan.after.push_back(typed_step<mail::TakeoverStep>("instance.take", describe));
   if (replacement.empty()) return;
   auto volume = volume_word(type, instance_key(whom.project, whom.name));
   plan.after.push_back({"volume.replace", {{"pool", pool}, {"volume", volume}, {"by", replacement}}});
@@ -206,26 +210,31 @@ outcome<std::shared_ptr<saga>> plan_departure(const instance_facts& me, const de
   if (!live) plan->before.push_back(step_of(me, "instance.close"));
   if (is_shared) plan->before.push_back(release_step(pool, me.volume()));
   for (auto& [key, volume] : following) plan->before.push_back(release_step(volume));
-  plan->before.push_back(step_of(me, "instance.depart",
-                                 {{"to", location_of_member(request->getTo())},
-                                  {"live", live ? "true" : ""},
-                                  {"wakes", live && me.state == instance_state::RUNNING ? "true" : ""},
-                                  {"type", std::string{word_of(me.type)}},
-                                  {"pool", pool},
-                                  {"volumes", volumes}}));
-  if (is_shared) plan->before.back().args.emplace("shared", "true");
-  if (stops_late) plan->before.back().args.emplace("stops_late", "true");
+  plan->before.push_back(typed_step<mail::DepartStep>("instance.depart", [&](mail::DepartStep::Builder step) {
+    step.setProject(me.project);
+    step.setName(me.name);
+    step.setType(std::string{word_of(me.type)});
+    step.setPool(pool);
+    step.setVolumes(volumes);
+    step.setTo(location_of_member(request->getTo()));
+    if (live) step.setLive("true");
+    if (live && me.state == instance_state::RUNNING) step.setWakes("true");
+    if (is_shared) step.setShared("true");
+    if (stops_late) step.setStopsLate("true");
+  }));
   add_departing_disks(plan->before.back(), records, disks);
   return plan;
 }
 
 std::vector<saga_step> steps_after_departure(const saga_step& departure) {
-  auto argument = [&](const char* name) { return config_map::value_type{name, get(departure.args, name)}; };
-  // A machine stands still here if it has not heard that it has arrived.
-  std::vector<saga_step> out{halt_step({argument("project").second, argument("name").second}, forced_stop)};
-  for (auto& volume : words_of(get(departure.args, "volumes")))
-    out.push_back({"volume.destroy", {argument("pool"), {"volume", volume}}});
-  out.push_back({"instance.forget", {argument("project"), argument("name"), argument("type")}});
+  const auto args = arguments_of<mail::DepartStep>(departure);
+  const to_instance whom{args->getProject(), args->getName()};
+  const bool is_vm = view(args->getType()) == word_of(schema::InstanceType::VIRTUAL_MACHINE);
+  // A VM is still paused here if it was not told that it has arrived.
+  std::vector<saga_step> out{halt_step(whom, forced_stop)};
+  for (auto& volume : words_of(view(args->getVolumes())))
+    out.push_back({"volume.destroy", {{"pool", text(args->getPool())}, {"volume", volume}}});
+  out.push_back(forget_step(whom, is_vm ? schema::InstanceType::VIRTUAL_MACHINE : schema::InstanceType::CONTAINER));
   return out;
 }
 

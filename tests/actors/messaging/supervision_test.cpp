@@ -253,7 +253,7 @@ TEST_CASE("a message that outgrows its first segment stays readable") {
 
 TEST_CASE("new kinds of steps have a schema for their arguments") {
   // Do not raise this number. Lower it when an older kind gets a schema.
-  CHECK(std::ranges::count(step_kinds(), uint64_t{0}, &step_kind::arguments) == 38);
+  CHECK(std::ranges::count(step_kinds(), uint64_t{0}, &step_kind::arguments) == 32);
   auto step = typed_step<mail::NetworkStep>("network.apply", [](auto args) { args.setNetwork("br0"); });
   CHECK(step.args == config_map{{"network", "br0"}, {"project", "default"}, {"type", "bridge"}});
   CHECK(view(arguments_of<mail::NetworkStep>({"network.apply", {{"network", "old"}}})->getType()) == "bridge");
