@@ -177,4 +177,12 @@ outcome<import_image> download_of(services& with, const step_act& wanted, const 
   return out;
 }
 
+progress_sink report_transfer(const services& with, const std::string& operation) {
+  return now_and_then(
+      [operations = with.find(role::operations), operation, text = told_transfer()](uint64_t done, uint64_t total) {
+        auto progress = text(done, total);
+        post(operations, progress.of(operation));
+      });
+}
+
 } // namespace troupe

@@ -13,5 +13,7 @@ outcome<import_image> download_of(services& with, const step_act& wanted, const 
 std::function<operation_progress(uint64_t done, uint64_t total)> told_transfer();
 /// Bytes come in small pieces, and each telling is a message for every operation that waits: a few times a second.
 progress_sink now_and_then(progress_sink tell);
+/// Reports a transfer that begins now as the progress of that operation.
+progress_sink report_transfer(const services& with, const std::string& operation);
 
 } // namespace troupe

@@ -1,7 +1,9 @@
 #pragma once
 
+#include "actors/operations/cancellable_work.hpp"
 #include "actors/storage/volume_download.hpp"
-#include "runtime/blocking_pool.hpp"
+
+#include <set>
 
 namespace troupe {
 
@@ -9,29 +11,23 @@ namespace troupe {
 /// same ways and on the same threads.
 class iso_downloads {
 public:
-  iso_downloads(services& with, caf::event_based_actor* self, blocking_pool& threads)
-      : with_{with}, self_{self}, threads_{threads} {}
+  iso_downloads(caf::event_based_actor* self, services& with, blocking_pool& threads, cancellable_work& work)
+      : self_{self}, with_{with}, threads_{threads}, work_{work} {}
 
   /// Asks no server.
   outcome<std::shared_ptr<saga>> plan(const create_volume& request) const;
-  /// The step "volume.download".
-  void fetch(const step_act& act, const step_promise& promise);
-  void interrupt(const std::string& operation);
-  void stop(); // the actor ends: so do the calls
+  /// For a fiber: the step "volume.download".
+  outcome<step_done> fetch(const step_act& act);
 
 private:
-  struct running {
-    std::string volume; // its record's key
-    std::shared_ptr<cancel_token> stop = std::make_shared<cancel_token>();
-  };
+  outcome<web_route> route_for(const snapshot& records, const volume_download& download) const;
+  outcome<step_done> continue_as_upload(const step_act& act, const volume_download& download, const saga& upload);
 
-  outcome<web_route> judge(const snapshot& records, const volume_download& download) const;
-  void claim(const step_act& act, const std::shared_ptr<saga>& upload, const step_promise& promise);
-
-  services& with_;
   caf::event_based_actor* self_;
+  services& with_;
   blocking_pool& threads_;
-  std::map<std::string, running> running_; // by operation
+  cancellable_work& work_;
+  std::set<std::string> downloading_; // keys of volumes
 };
 
 } // namespace troupe

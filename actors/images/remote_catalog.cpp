@@ -3,9 +3,9 @@
 #include "actors/config/inherited_setting.hpp"
 #include "actors/images/instance_image.hpp"
 #include "actors/images/remote_place.hpp"
-#include "actors/messaging/project_threads.hpp"
 #include "backends/image/image_files.hpp"
 #include "messages/architecture_table.hpp"
+#include "messages/try.hpp"
 
 namespace troupe {
 namespace {
@@ -26,32 +26,16 @@ image_catalog with_architecture(image_catalog all, const std::string& architectu
 
 } // namespace
 
-answers<image_catalog> remote_catalogs::list(const list_remote_images& request) {
-  if (auto good = check_image_place(request.place); !good) return good.error();
-  auto records = with_.db.read();
-  auto route = route_to(records, *request.head, request.place, may_ask_anybody(*request.head));
-  if (!route) return route.error();
+outcome<image_catalog> list_catalog(const services& with, blocking_pool& threads, cancellable_work& work,
+                                    const std::shared_ptr<list_cache>& lists, const list_remote_images& request) {
+  TRY(check_image_place(request.place));
   auto place = request.place;
-  place.by = std::move(*route);
+  place.by = TRY(route_to(with.db.read(), *request.head, request.place, may_ask_anybody(*request.head)));
   place.what.architecture = host_architecture();
-  auto promise = promise_of(self_);
-  asking_.insert(request.stop);
-  on_thread_for(
-      request.head->project, threads_, self_,
-      [place, lists = lists_, stop = request.stop,
-       named = aliases_need_architecture(records, request)]() -> outcome<image_catalog> {
-        auto all = list_image_server(place, {*lists, *stop});
-        return all && named ? with_architecture(std::move(*all), place.what.architecture) : all;
-      },
-      [this, promise, stop = request.stop](outcome<image_catalog> all) {
-        asking_.erase(stop);
-        all ? promise.deliver(letter{std::move(*all)}) : promise.deliver(all.error());
-      });
-  return promise;
-}
-
-void remote_catalogs::stop() {
-  for (auto& each : asking_) each->cancel();
+  const auto list = [&place, lists](const cancel_token& stop) { return list_image_server(place, {*lists, stop}); };
+  auto catalog = TRY(work.run("", request.head->project, threads, list, request.stop));
+  if (!aliases_need_architecture(with.db.read(), request)) return catalog;
+  return with_architecture(std::move(catalog), place.what.architecture);
 }
 
 } // namespace troupe

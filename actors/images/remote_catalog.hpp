@@ -1,11 +1,8 @@
 #pragma once
 
-#include "actors/messaging/promise.hpp"
-#include "actors/messaging/services.hpp"
+#include "actors/operations/cancellable_work.hpp"
 #include "backends/image/remote/image_catalog.hpp"
 #include "messages/envelope.hpp"
-
-#include <set>
 
 namespace troupe {
 
@@ -17,22 +14,8 @@ struct list_remote_images {
   std::shared_ptr<cancel_token> stop; // for who loses interest
 };
 
-/// The catalogs that the IMAGES actor waits for.
-class remote_catalogs {
-public:
-  remote_catalogs(services& with, caf::event_based_actor* self, blocking_pool& threads,
-                  std::shared_ptr<list_cache> lists)
-      : with_{with}, self_{self}, threads_{threads}, lists_{std::move(lists)} {}
-
-  answers<image_catalog> list(const list_remote_images& request);
-  void stop(); // the actor ends: so do the calls
-
-private:
-  services& with_;
-  caf::event_based_actor* self_;
-  blocking_pool& threads_;
-  std::shared_ptr<list_cache> lists_;
-  std::set<std::shared_ptr<cancel_token>> asking_;
-};
+/// For a fiber of the IMAGES actor.
+outcome<image_catalog> list_catalog(const services& with, blocking_pool& threads, cancellable_work& work,
+                                    const std::shared_ptr<list_cache>& lists, const list_remote_images& request);
 
 } // namespace troupe

@@ -2,12 +2,12 @@
 
 #include "actors/config/inherited_setting.hpp"
 #include "actors/images/image_download.hpp"
-#include "actors/messaging/ask.hpp"
-#include "actors/messaging/commit.hpp"
-#include "actors/messaging/project_threads.hpp"
+#include "actors/messaging/fiber_requests.hpp"
+#include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/project_homes.hpp"
 #include "backends/image/remote/list_cache.hpp"
+#include "messages/try.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
@@ -39,6 +39,35 @@ found_image with_source(const found_image& answer, const image_place& place, boo
   });
 }
 
+int64_t update_interval_hours(const snapshot& records, const find_remote_image& request) {
+  const auto home = home_of(records, request.head->project, feature::images);
+  return inherited_number(records, home, "images.auto_update_interval");
+}
+
+/// Whether the project has the image that the server has last named.
+bool has_answered_image(const snapshot& records, const find_remote_image& request) {
+  const auto answer = answer_at(records, answer_key(request.place));
+  const auto home = home_of(records, request.head->project, feature::images);
+  return answer && records.get(table::images, in_project(home, fingerprint_of(*answer)));
+}
+
+// An answer that a trusted client has got does not count for a restricted one.
+bool has_recent_answer(const snapshot& records, const find_remote_image& request, bool is_trusted) {
+  const auto record = answer_at(records, answer_key(request.place));
+  if (!record || request.anew) return false;
+  const auto answer = record->view();
+  if (answer->getSpec().getUpdateSource().getTrusted() && !is_trusted) return false;
+  const auto lifetime =
+      has_answered_image(records, request) ? update_interval_hours(records, request) * hour_ns : same_moment_ns;
+  return now_ns() - answer->getAnsweredAt() < lifetime;
+}
+
+error failure_of_download(const operation_record& ended) {
+  const auto operation = ended.view();
+  if (!operation->hasError()) return {fault::cancelled, "The download of the image was cancelled"};
+  return {static_cast<fault>(operation->getError().getCode()), text(operation->getError().getMessage())};
+}
+
 } // namespace
 
 std::optional<saga_step> fetch_step(const snapshot& records, const std::string& home, const std::string& answer) {
@@ -47,173 +76,118 @@ std::optional<saga_step> fetch_step(const snapshot& records, const std::string& 
   return saga_step{"image.fetch", {{"project", home}, {"image", fingerprint_of(*found)}, {"answer", answer}}};
 }
 
-// ---- questions
+// ---- lookups
 
-// What somebody was told who may ask any server is no answer for who may not.
-bool remote_images::is_known(const snapshot& records, const find_remote_image& request, bool trusted) const {
-  auto answer = answer_at(records, answer_key(request.place));
-  if (!answer || request.anew) return false;
-  auto [at, to_trusted] = answer->read([](schema::FoundImage::Reader i) {
-    return std::pair{i.getAnsweredAt(), i.getSpec().getUpdateSource().getTrusted()};
-  });
-  if (to_trusted && !trusted) return false;
-  auto age = now_ns() - at;
-  auto home = home_of(records, request.head->project, feature::images);
-  bool here = records.get(table::images, in_project(home, fingerprint_of(*answer))).has_value();
-  auto hours = inherited_number(records, home, "images.auto_update_interval");
-  return age < (here ? hours * hour_ns : same_moment_ns);
-}
-
-// For the download that follows the question.
+// For the download that follows the lookup.
 void remote_images::keep_credentials(const image_place& place) {
-  auto key = answer_key(place);
-  std::weak_ptr kept = credentials_[key] = std::make_shared<std::string>(place.credentials);
-  send_later(self_, std::chrono::minutes{10}, resume{[this, key, kept] {
-               if (!kept.expired()) credentials_.erase(key);
-             }});
+  const auto key = answer_key(place);
+  const std::weak_ptr kept = credentials_[key] = std::make_shared<std::string>(place.credentials);
+  fibers_.start_after(std::chrono::minutes{10}, [this, key, kept] {
+    if (!kept.expired()) credentials_.erase(key);
+  });
 }
 
-answers<void> remote_images::find(const find_remote_image& request) {
-  auto promise = promise_of(self_);
-  find(request, [promise](const outcome<void>& known) { answer(promise, known); });
-  return promise;
-}
-
-void remote_images::find(const find_remote_image& request, on_answer then) {
-  if (auto good = check_image_place(request.place); !good) return then(good);
-  auto records = with_.db.read();
-  bool trusted = request.trusted || may_ask_anybody(*request.head);
-  auto route = route_to(records, *request.head, request.place, trusted);
-  if (!route) return then(tl::unexpected{route.error()});
+outcome<void> remote_images::find(const find_remote_image& request) {
+  TRY(check_image_place(request.place));
+  const bool is_trusted = request.trusted || may_ask_anybody(*request.head);
+  const auto route = TRY(route_to(with_.db.read(), *request.head, request.place, is_trusted));
   if (!request.place.credentials.empty()) keep_credentials(request.place);
-  if (is_known(records, request, trusted)) return then({});
-  auto key = answer_key(request.place) + (trusted ? "" : " by a tenant");
-  auto& asked = questions_[key];
-  asked.waiters.push_back(std::move(then));
-  if (asked.waiters.size() > 1) return;
+  if (has_recent_answer(with_.db.read(), request, is_trusted)) return {};
+
+  const auto key = answer_key(request.place) + (is_trusted ? "" : " by a tenant");
+  const auto [entry, is_first] = lookups_.try_emplace(key, std::make_shared<shared_lookup>());
+  const auto lookup = entry->second;
+  if (is_first) {
+    lookup->result = ask_server(request, route, is_trusted);
+    lookups_.erase(key);
+    lookup->ended.note_change();
+  }
+  lookup->ended.wait_until([&] { return lookup->result.has_value(); });
+  return *lookup->result;
+}
+
+outcome<void> remote_images::ask_server(const find_remote_image& request, const web_route& route, bool is_trusted) {
   auto place = request.place;
-  place.by = std::move(*route);
-  auto home = home_of(records, request.head->project, feature::images);
-  bool newest = request.anew || inherited_number(records, home, "images.auto_update_interval") == 0;
-  on_thread_for(
-      request.head->project, threads_, self_,
-      [place, trusted, newest, lists = lists_, stop = asked.stop, spool = with_.dir.spool]() -> outcome<found_image> {
-        auto answer = ask_image_server(place, {*lists, *stop, newest, spool});
-        return answer ? with_source(*answer, place, trusted) : answer;
-      },
-      [this, request, key](const outcome<found_image>& answer) { take_answer(request, key, answer); });
-}
-
-void remote_images::take_answer(const find_remote_image& request, const std::string& key,
-                                const outcome<found_image>& answer) {
-  auto records = with_.db.read();
-  if (answer)
-    return commit(self_, with_, remember_answer(records, request.place, *answer),
-                  [this, key](const outcome<void>& kept) { answer_all(key, kept); });
-  // A server that is down keeps nobody from what he has.
-  auto before = answer_at(records, answer_key(request.place));
-  auto home = home_of(records, request.head->project, feature::images);
-  bool here = before && records.get(table::images, in_project(home, fingerprint_of(*before)));
-  bool down = answer.error().code == fault::backend_failed || answer.error().code == fault::timed_out;
-  if (!here || !down || request.anew) return answer_all(key, tl::unexpected{answer.error()});
+  place.by = route;
+  const bool wants_newest = request.anew || update_interval_hours(with_.db.read(), request) == 0;
+  const auto ask = [&place, wants_newest, lists = lists_, spool = with_.dir.spool](const cancel_token& stop) {
+    return ask_image_server(place, {*lists, stop, wants_newest, spool});
+  };
+  const auto answer = work_.run("", request.head->project, threads_, ask);
+  if (answer) {
+    const auto change = remember_answer(with_.db.read(), request.place, with_source(*answer, place, is_trusted));
+    return await_commit(fibers_.self, with_, change);
+  }
+  const bool is_server_down = answer.error().code == fault::backend_failed || answer.error().code == fault::timed_out;
+  if (!is_server_down || request.anew || !has_answered_image(with_.db.read(), request))
+    return tl::unexpected{answer.error()};
   log().warn("{}; using the cached image", answer.error().message);
-  answer_all(key, {});
-}
-
-void remote_images::answer_all(const std::string& key, const outcome<void>& result) {
-  auto asked = questions_.extract(key);
-  if (!asked.empty())
-    for (auto& then : asked.mapped().waiters) then(result);
+  return {};
 }
 
 // ---- downloads
 
-void remote_images::fetch(const step_act& act, const step_promise& promise) {
-  auto image = in_project(act.arg("project"), act.arg("image"));
-  if (with_.db.read().get(table::images, image)) return promise.deliver(step_done{});
-  auto [at, first] = downloads_.try_emplace(image);
-  at->second.waiters.push_back({act.operation(), promise});
-  if (!first) return;
-  at->second.first = act;
-  begin(image);
+outcome<step_done> remote_images::fetch(const step_act& act) {
+  const auto image = in_project(act.arg("project"), act.arg("image"));
+  if (with_.db.read().get(table::images, image)) return step_done{};
+  const auto [entry, is_first] = downloads_.try_emplace(image, std::make_shared<shared_download>(act));
+  const auto download = entry->second;
+  download->waiting.insert(act.operation());
+  if (is_first)
+    fibers_.run([this, image, download] {
+      download->result = download_while_wanted(image, download);
+      downloads_.erase(image);
+      download->changed.note_change();
+    });
+
+  const auto is_interrupted = [&] { return !download->waiting.contains(act.operation()); };
+  download->changed.wait_until([&] { return download->result || is_interrupted(); });
+  if (is_interrupted()) return fail(fault::cancelled, "The operation was cancelled");
+  return as_step_reply(*download->result);
 }
 
-void remote_images::begin(const std::string& image) {
-  auto& load = downloads_[image];
-  load.cancelled = false;
-  load.operation.clear();
-  auto tell = [this, image, back = handle_of(self_)](const operation_progress& progress) {
-    post(back, resume{[this, image, progress] { tell_waiters(image, progress); }});
-  };
-  auto given = credentials_.find(load.first->arg("answer"));
-  auto wanted = download_of(with_, *load.first, given == credentials_.end() ? "" : *given->second, tell);
-  if (!wanted) return answer_waiters(image, wanted.error());
-  ask<operation_record>(self_, handle_of(self_), std::move(*wanted),
-                        [this, image](const outcome<operation_record>& begun) {
-                          if (!begun) return answer_waiters(image, begun.error());
-                          follow(image, id_of(*begun));
-                        });
-}
-
-void remote_images::follow(const std::string& image, const std::string& operation) {
-  downloads_[image].operation = operation;
-  if (downloads_[image].cancelled) cancel(image);
-  ask<operation_record>(self_, with_.find(role::operations), await_operation{operation},
-                        [this, image](const outcome<operation_record>& last) {
-                          if (!last) return answer_waiters(image, last.error());
-                          ended(image, *last);
-                        });
-}
-
-// Somebody else may have brought the same image meanwhile; and somebody may have come after all had gone.
-void remote_images::ended(const std::string& image, const operation_record& last) {
-  auto& load = downloads_[image];
-  if (with_.db.read().get(table::images, image)) return answer_waiters(image, std::nullopt);
-  lists_->expire(); // a kept list may name files that its server has removed since
-  if (load.cancelled && !load.waiters.empty()) return begin(image);
-  answer_waiters(image, last.read([](schema::Operation::Reader op) {
-    if (!op.hasError()) return error{fault::cancelled, "The download of the image was cancelled"};
-    return error{static_cast<fault>(op.getError().getCode()), text(op.getError().getMessage())};
-  }));
-}
-
-void remote_images::answer_waiters(const std::string& image, const std::optional<error>& why) {
-  auto load = downloads_.extract(image);
-  if (load.empty()) return;
-  for (auto& waiter : load.mapped().waiters) why ? waiter.promise.deliver(*why) : waiter.promise.deliver(step_done{});
-}
-
-void remote_images::tell_waiters(const std::string& image, operation_progress progress) {
-  auto load = downloads_.find(image);
-  if (load == downloads_.end()) return;
-  for (auto& waiter : load->second.waiters) {
-    send(self_, with_.find(role::operations), progress.of(waiter.operation));
+// Another operation may have brought the same image meanwhile, and a new one may wait after a cancellation.
+outcome<void> remote_images::download_while_wanted(const std::string& image,
+                                                   const std::shared_ptr<shared_download>& download) {
+  for (;;) {
+    const auto ended = TRY(run_download(download));
+    if (with_.db.read().get(table::images, image)) return {};
+    lists_->expire(); // a cached list may name files that its server has removed since
+    if (!download->is_cancelled || download->waiting.empty()) return tl::unexpected{failure_of_download(ended)};
   }
 }
 
-void remote_images::cancel(const std::string& image) {
-  auto& load = downloads_[image];
-  load.cancelled = true;
-  if (load.operation.empty()) return; // as soon as it has begun
-  // Too late is fine: then the image comes, and is kept for a while as others are.
-  ask<void>(self_, with_.find(role::operations), cancel_operation{load.operation, load.first->head},
-            [](const outcome<void>&) {});
+/// Returns the operation when it has ended.
+outcome<operation_record> remote_images::run_download(const std::shared_ptr<shared_download>& download) {
+  auto* const self = fibers_.self;
+  download->is_cancelled = false;
+  download->operation.clear();
+  const auto report = fibers_.callback<operation_progress>([this, download](const operation_progress& progress) {
+    for (const auto& operation : download->waiting)
+      send(fibers_.self, with_.find(role::operations), progress.of(operation));
+  });
+  const auto credentials = credentials_.find(download->first_step.arg("answer"));
+  auto request = TRY(
+      download_of(with_, download->first_step, credentials == credentials_.end() ? "" : *credentials->second, report));
+  download->operation = id_of(TRY(await_reply<operation_record>(self, handle_of(self), std::move(request))));
+  if (download->is_cancelled) cancel(*download);
+  return await_reply<operation_record>(self, with_.find(role::operations), await_operation{download->operation});
+}
+
+// If it is too late, the image arrives and stays in the cache.
+void remote_images::cancel(shared_download& download) {
+  download.is_cancelled = true;
+  if (download.operation.empty()) return; // it is cancelled as soon as it has begun
+  request_and_ignore(fibers_.self, with_.find(role::operations),
+                     cancel_operation{download.operation, download.first_step.head});
 }
 
 void remote_images::interrupt(const std::string& operation) {
-  for (auto& [image, load] : downloads_) {
-    auto mine = [&](const download::waiter& waiter) { return waiter.operation == operation; };
-    auto at = std::find_if(load.waiters.begin(), load.waiters.end(), mine);
-    if (at == load.waiters.end()) continue;
-    auto promise = std::move(at->promise);
-    load.waiters.erase(at);
-    if (load.waiters.empty()) cancel(image);
-    return promise.deliver(error{fault::cancelled, "The operation was cancelled"});
+  for (const auto& [image, download] : downloads_) {
+    if (download->waiting.erase(operation) == 0) continue;
+    if (download->waiting.empty()) cancel(*download);
+    download->changed.note_change();
   }
-}
-
-void remote_images::stop() {
-  for (auto& [key, asked] : questions_) asked.stop->cancel();
 }
 
 } // namespace troupe

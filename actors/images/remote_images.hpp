@@ -1,10 +1,11 @@
 #pragma once
 
 #include "actors/images/remote_place.hpp"
+#include "actors/messaging/readiness.hpp"
+#include "actors/operations/cancellable_work.hpp"
 #include "actors/operations/operations.hpp"
-#include "runtime/blocking_pool.hpp"
 
-#include <deque>
+#include <set>
 
 namespace troupe {
 
@@ -20,56 +21,52 @@ struct find_remote_image {
 /// The step that brings an image here that a server has; nothing: it is here.
 std::optional<saga_step> fetch_step(const snapshot& records, const std::string& home, const std::string& answer);
 
-/// What the IMAGES actor has going on with other servers: each question and each download once, for all who wait.
+/// Looks images up on other servers, and downloads them. Requests for the same image share one lookup and one download.
+/// Part of the IMAGES actor.
 class remote_images {
 public:
-  remote_images(services& with, caf::event_based_actor* self, blocking_pool& threads, std::shared_ptr<list_cache> lists)
-      : with_{with}, self_{self}, threads_{threads}, lists_{std::move(lists)} {}
+  remote_images(caf::event_based_actor* self, services& with, blocking_pool& threads, cancellable_work& work,
+                std::shared_ptr<list_cache> lists)
+      : with_{with}, threads_{threads}, work_{work}, lists_{std::move(lists)}, fibers_{self} {}
 
-  using on_answer = std::function<void(const outcome<void>&)>;
-
-  answers<void> find(const find_remote_image& request);
-  void find(const find_remote_image& request, on_answer then);
-  /// The step "image.fetch". An operation of its own brings the image, which stays whatever becomes of who wanted it.
-  void fetch(const step_act& act, const step_promise& promise);
-  /// Who waits for an image is let go at once; with the last of them the download ends.
+  /// For a fiber.
+  outcome<void> find(const find_remote_image& request);
+  /// For a fiber: the step "image.fetch". The download is an operation of its own, so the image stays in the cache even
+  /// if the step's operation fails.
+  outcome<step_done> fetch(const step_act& act);
+  /// Ends that operation's wait for a download. The download is cancelled when no operation waits for it.
   void interrupt(const std::string& operation);
-  void stop(); // the actor ends: so do the calls
 
 private:
-  struct question {
-    std::vector<on_answer> waiters;
-    std::shared_ptr<cancel_token> stop = std::make_shared<cancel_token>();
+  struct shared_lookup {
+    std::optional<outcome<void>> result;
+    change_signal ended;
   };
-  struct download {
-    struct waiter {
-      std::string operation;
-      step_promise promise;
-    };
-    std::deque<waiter> waiters;
-    std::optional<step_act> first; // whose it is for others to see
-    std::string operation;         // that brings it; empty: not begun yet
-    bool cancelled = false;
+  struct shared_download {
+    explicit shared_download(step_act act) : first_step{std::move(act)} {}
+
+    const step_act first_step;     // its caller owns the download
+    std::set<std::string> waiting; // operations
+    std::string operation;         // of the download; empty until it has begun
+    bool is_cancelled = false;
+    std::optional<outcome<void>> result;
+    change_signal changed;
   };
 
   void keep_credentials(const image_place& place);
-  bool is_known(const snapshot& records, const find_remote_image& request, bool trusted) const;
-  void take_answer(const find_remote_image& request, const std::string& key, const outcome<found_image>& answer);
-  void answer_all(const std::string& key, const outcome<void>& result);
-  void begin(const std::string& image);
-  void follow(const std::string& image, const std::string& operation);
-  void ended(const std::string& image, const operation_record& last);
-  void answer_waiters(const std::string& image, const std::optional<error>& why);
-  void tell_waiters(const std::string& image, operation_progress progress);
-  void cancel(const std::string& image);
+  outcome<void> ask_server(const find_remote_image& request, const web_route& route, bool is_trusted);
+  outcome<void> download_while_wanted(const std::string& image, const std::shared_ptr<shared_download>& download);
+  outcome<operation_record> run_download(const std::shared_ptr<shared_download>& download);
+  void cancel(shared_download& download);
 
   services& with_;
-  caf::event_based_actor* self_;
   blocking_pool& threads_;
-  std::shared_ptr<list_cache> lists_;
-  std::map<std::string, question> questions_; // by the answer's key, and by who may ask
+  cancellable_work& work_;
+  const std::shared_ptr<list_cache> lists_;
+  std::map<std::string, std::shared_ptr<shared_lookup>> lookups_;                // by the answer's key, and by trust
   std::map<std::string, std::shared_ptr<std::string>, std::less<>> credentials_; // by the answer's key
-  std::map<std::string, download> downloads_;                                    // by PROJECT/FINGERPRINT
+  std::map<std::string, std::shared_ptr<shared_download>> downloads_;            // by PROJECT/FINGERPRINT
+  actor_fibers fibers_;
 };
 
 } // namespace troupe
