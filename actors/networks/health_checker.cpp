@@ -1,5 +1,6 @@
 #include "actors/networks/health_checker.hpp"
 
+#include "actors/messaging/fiber_requests.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/records/network_status.hpp"
 #include "actors/records/records.hpp"
@@ -115,12 +116,13 @@ void health_checker::store(const balancer& it, std::vector<message<schema::Event
     return;
   auto key = status_key(id_, status_kind::health, ip_text(it.address));
   auto record = message<schema::BackendHealth>::make([&](auto to) { fill(to.initTargets(count(health)), health); });
-  commit(self_, with_, {{}, {put(table::network_status, key, record)}, std::move(events)},
-         [me = shared_from_this(), key](const outcome<void>& done) {
-           if (!done) return log().error("Network {}: {}", me->id_.name, done.error().message);
-           me->changed_();
-           announce_status(me->self_, me->with_, key);
-         });
+  const batch change{{}, {put(table::network_status, key, record)}, std::move(events)};
+  commits_.run([this, key, change] {
+    if (const auto stored = await_commit(self_, with_, change); !stored)
+      return log().error("Network {}: {}", id_.name, stored.error().message);
+    changed_();
+    announce_status(self_, with_, key);
+  });
 }
 
 } // namespace troupe

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "actors/messaging/services.hpp"
+#include "actors/messaging/actor_fibers.hpp"
 #include "actors/networks/port_probe.hpp"
 #include "messages/event.capnp.h"
 #include "net/network_setup.hpp"
@@ -48,6 +48,7 @@ private:
   network_id id_;
   std::function<void()> changed_;
   std::map<std::string, balancer_ptr> balancers_; // by listen address; replacing one ends its checks
+  actor_fibers commits_{self_};
 };
 
 } // namespace troupe

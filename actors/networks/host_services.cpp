@@ -1,61 +1,49 @@
 #include "actors/networks/host_services.hpp"
 
-#include "actors/messaging/commit.hpp"
+#include "actors/messaging/fiber_requests.hpp"
 
 namespace troupe {
 
-host_service_keeper::host_service_keeper(services& with, caf::event_based_actor* self, const host_service& service)
-    : with_{with}, self_{self}, service_{service}, process_{std::make_shared<service_keeper>(
-                                                       with, self, service.warning, "", "/1.0")} {}
+host_service_keeper::host_service_keeper(caf::event_based_actor* self, services& with, const host_service& service)
+    : self_{self}, with_{with}, service_{service}, process_{self, with, service.warning, "", "/1.0"},
+      refreshes_{self, [this] { refresh(); }} {}
 
-void host_service_keeper::refresh(std::function<void()> then) {
-  if (!with_.kernel || (!running_ && !may_run_ && !service_.is_used(with_.db.read()))) return then();
-  waiting_.push_back(std::move(then));
-  if (!std::exchange(running_, true)) run();
+void host_service_keeper::request_refresh() {
+  if (with_.kernel && (refreshes_.is_running() || may_run_ || service_.is_used(with_.db.read()))) refreshes_.request();
 }
 
-void host_service_keeper::run() {
-  std::ranges::move(std::exchange(waiting_, {}), std::back_inserter(served_));
-  on_blocking_thread(
-      self_, with_, [&with = with_, &service = service_] { return service.prepare(with, service.dir_in(with.dir)); },
-      [me = shared_from_this()](const outcome<host_service::plan>& plan) { me->enter(plan); });
+void host_service_keeper::refresh() {
+  constexpr std::chrono::seconds retry_pause{5};
+  auto plan = prepare();
+  if (!plan) return refreshes_.request_after(retry_pause);
+  if (plan->is_ready) apply(std::move(*plan));
 }
 
-void host_service_keeper::enter(const outcome<host_service::plan>& plan) {
-  static constexpr std::chrono::seconds retry_pause{5};
-  auto me = shared_from_this();
-  auto retry = [me] {
-    send_later(me->self_, retry_pause, resume{[me] { me->refresh([] {}); }});
-    me->finish();
-  };
-  if (!plan) {
-    raise_warning(with_, service_.warning, "", "/1.0", plan.error().message);
-    return retry();
-  }
-  if (!plan->to_commit.writes.empty())
-    return commit(self_, with_, plan->to_commit, [me, retry](const outcome<void>& done) {
-      done || done.error().code == fault::precondition ? me->run() : retry();
+/// Writes the server's files, and commits what they need.
+outcome<host_service::plan> host_service_keeper::prepare() {
+  for (;;) {
+    auto plan = run_blocking(with_.blocking, [&with = with_, &service = service_] {
+      return service.prepare(with, service.dir_in(with.dir));
     });
-  if (!plan->is_ready) return finish();
+    if (!plan) raise_warning(with_, service_.warning, "", "/1.0", plan.error().message);
+    if (!plan || plan->to_commit.writes.empty()) return plan;
+    const auto committed = await_commit(self_, with_, plan->to_commit);
+    if (!committed && committed.error().code != fault::precondition) return tl::unexpected{committed.error()};
+  }
+}
+
+void host_service_keeper::apply(host_service::plan plan) {
   if (const auto* kind = service_.problem_warning)
-    plan->problem.empty() ? resolve_warning(with_, *kind, "", "/1.0")
-                          : raise_warning(with_, *kind, "", "/1.0", plan->problem);
-  may_run_ = !plan->spec.command.empty();
+    plan.problem.empty() ? resolve_warning(with_, *kind, "", "/1.0")
+                         : raise_warning(with_, *kind, "", "/1.0", plan.problem);
+  plan.spec.note = service_.note_in(with_.dir);
+  may_run_ = !plan.spec.command.empty();
   if (!may_run_) {
     resolve_warning(with_, service_.warning, "", "/1.0");
-    return process_->end(service_.note_in(with_.dir), [me] { me->finish(); });
+    return process_.end(plan.spec.note);
   }
-  auto spec = plan->spec;
-  spec.note = service_.note_in(with_.dir);
-  process_->serve(std::move(spec));
-  if (std::exchange(is_first_, false) || plan->reload) process_->reload();
-  finish();
-}
-
-void host_service_keeper::finish() {
-  for (auto& then : std::exchange(served_, {})) then();
-  running_ = !waiting_.empty();
-  if (running_) run();
+  process_.serve(std::move(plan.spec));
+  if (std::exchange(is_first_, false) || plan.reload) process_.reload();
 }
 
 } // namespace troupe

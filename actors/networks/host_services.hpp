@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/messaging/serial_task.hpp"
 #include "actors/networks/service_keeper.hpp"
 #include "persist/store.hpp"
 
@@ -33,25 +34,27 @@ inline constexpr warning_kind bgp_refused{"BIRD refuses a BGP setting", schema::
 std::string dns_program();
 
 /// Keeps one such server in line with the database. Part of the `networks` actor.
-class host_service_keeper : public std::enable_shared_from_this<host_service_keeper> {
+class host_service_keeper {
 public:
-  host_service_keeper(services& with, caf::event_based_actor* self, const host_service& service);
+  host_service_keeper(caf::event_based_actor* self, services& with, const host_service& service);
 
-  /// `then` runs when the server's files have all changes up to now. A failure raises a warning.
-  void refresh(std::function<void()> then);
-  void forget() { process_->forget(); }
+  /// A failure raises a warning, and is retried.
+  void request_refresh();
+  /// For a fiber: returns when the refreshes that were requested before have ended.
+  void wait_for_refresh() { refreshes_.wait_for_requested(); }
 
 private:
-  void run();
-  void enter(const outcome<host_service::plan>& plan);
-  void finish();
+  void refresh();
+  outcome<host_service::plan> prepare();
+  void apply(host_service::plan plan);
 
-  services& with_;
   caf::event_based_actor* self_;
+  services& with_;
   const host_service& service_;
-  std::shared_ptr<service_keeper> process_;
-  bool running_ = false, may_run_ = true, is_first_ = true; // `may_run_`: a server, also one of an earlier daemon
-  std::vector<std::function<void()>> waiting_, served_;
+  service_keeper process_;
+  bool may_run_ = true; // a server, also one of an earlier daemon
+  bool is_first_ = true;
+  serial_task refreshes_;
 };
 
 } // namespace troupe

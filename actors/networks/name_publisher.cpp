@@ -1,5 +1,6 @@
 #include "actors/networks/name_publisher.hpp"
 
+#include "actors/messaging/fiber_requests.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/records/listener_records.hpp"
 #include "actors/records/network_status.hpp"
@@ -97,11 +98,9 @@ void name_publisher::watch_leases() {
     return;
   }
   watch_ = watch;
-  auto changed = [actor = handle_of(self_), weak = weak_from_this(), fd = watch->changes.get()] {
+  auto changed = [publish_soon = fibers_.callback<>([this] { publish(); }), fd = watch->changes.get()] {
     for (char events[4096]; ::read(fd, events, sizeof events) > 0;) continue;
-    post(actor, resume{[weak] {
-           if (auto me = weak.lock()) me->publish();
-         }});
+    publish_soon();
   };
   with_.io.post([&io = with_.io, watch, changed] { watch->handle = io.watch_readable(watch->changes.get(), changed); });
 }
@@ -118,7 +117,7 @@ void name_publisher::follow(const network_driver& driver, const managed_network&
   stop();
   batch change;
   erase_all(change, with_.db.read(), table::network_status, status_key(network.id(), status_kind::name));
-  if (!change.writes.empty()) propose_quietly(self_, with_, change);
+  if (!change.writes.empty()) propose_quietly(fibers_.self, with_, change);
 }
 
 void name_publisher::stop() {
@@ -126,31 +125,35 @@ void name_publisher::stop() {
   if (watch_) with_.io.post([watch = std::move(watch_)] { watch->handle.reset(); });
 }
 
-void name_publisher::publish(bool confirms_losses) {
+// A failure is tried again in the same way as a loss is confirmed.
+void name_publisher::update() {
+  const bool confirms_losses = confirmation_ == confirmation::due;
+  if (confirms_losses) confirmation_ = confirmation::none;
   if (!service_) return;
-  if (std::exchange(running_, true)) return void(again_ = true);
-  auto work = [&db = with_.db, service = service_, network = network_, hosts = hosts_(), confirms_losses] {
-    return find_name_changes(db.read(), *service, network, hosts, confirms_losses);
-  };
-  on_blocking_thread(self_, with_, work, [me = shared_from_this()](const outcome<name_changes>& found) {
-    if (!found) log().error("Network {}: {}", me->network_.name, found.error().message);
-    if (!found || !me->service_ || found->change.writes.empty()) return me->finish(!found || found->has_losses);
-    commit(me->self_, me->with_, found->change, [me, has_losses = found->has_losses](const outcome<void>& done) {
-      if (done) announce_status(me->self_, me->with_, status_key(me->network_.id(), status_kind::name));
-      me->finish(!done || has_losses);
-    });
+  const auto has_losses = store_changes(confirms_losses);
+  if (!has_losses.value_or(true) || confirmation_ == confirmation::scheduled) return;
+  confirmation_ = confirmation::scheduled;
+  fibers_.start_after(confirm_pause, [this] {
+    confirmation_ = confirmation::due;
+    publish();
   });
 }
 
-// A failure is tried again in the same way as a loss is confirmed.
-void name_publisher::finish(bool has_losses) {
-  running_ = false;
-  if (has_losses && !std::exchange(will_confirm_, true))
-    send_later(self_, confirm_pause, resume{[me = shared_from_this()] {
-                 me->will_confirm_ = false;
-                 me->publish(true);
-               }});
-  if (std::exchange(again_, false)) publish();
+/// Returns whether there are losses that need a confirmation.
+outcome<bool> name_publisher::store_changes(bool confirms_losses) {
+  const auto found = run_blocking(
+      with_.blocking, [&db = with_.db, service = service_, network = network_, hosts = hosts_(), confirms_losses] {
+        return find_name_changes(db.read(), *service, network, hosts, confirms_losses);
+      });
+  if (!found) {
+    log().error("Network {}: {}", network_.name, found.error().message);
+    return tl::unexpected{found.error()};
+  }
+  if (service_ && !found->change.writes.empty()) {
+    TRY(await_commit(fibers_.self, with_, found->change));
+    announce_status(fibers_.self, with_, status_key(network_.id(), status_kind::name));
+  }
+  return found->has_losses;
 }
 
 } // namespace troupe

@@ -297,16 +297,12 @@ outcome<void> take_down(network_data& me, const managed_network& network) {
   const auto locked = me.changing.lock();
   const auto on = TRY(me.now ? outcome<driven_ptr>{me.now} : driven(me, network));
   forget_state(me);
-  if (const auto* service = on->service()) {
-    const auto ended = std::make_shared<completion>();
-    me.served->end(service->note(on->network), [ended] { ended->complete(); });
-    ended->wait();
-  }
+  if (const auto* service = on->service()) me.served->end(service->note(on->network));
   return run_blocking(me.with.blocking, [&services = me.with, on] { return remove_from_host(services, *on); });
 }
 
 std::shared_ptr<network_data> make_network_data(caf::event_based_actor* self, services& with, const network_id& id) {
-  auto served = std::make_shared<service_keeper>(with, self, warnings::no_dnsmasq, id.project, id.url());
+  auto served = std::make_shared<service_keeper>(self, with, warnings::no_dnsmasq, id.project, id.url());
   auto owner = std::make_shared<network_data>(with, self, id, std::move(served));
   auto& me = *owner;
   me.repairs =

@@ -1,48 +1,35 @@
-#include "actors/messaging/ask.hpp"
+#include "actors/messaging/actor_state.hpp"
 #include "actors/messaging/child_set.hpp"
+#include "actors/messaging/fiber_requests.hpp"
 #include "actors/networks/host_services.hpp"
 #include "actors/networks/host_watch.hpp"
 #include "actors/networks/networks.hpp"
 #include "actors/networks/setup_reader.hpp"
 #include "actors/networks/stray_tables.hpp"
+#include "actors/operations/helper_steps.hpp"
 #include "actors/records/listener_records.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/network_records.hpp"
 #include "actors/records/network_status.hpp"
 #include "actors/records/ovn_records.hpp"
+#include "messages/try.hpp"
 #include "net/bridge/fan.hpp"
 #include "persist/tables.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
+#include <ranges>
 
 namespace troupe {
 namespace {
 
 constexpr warning_kind host_not_watched{"Networks are not repaired", schema::Warning::Severity::HIGH};
 
-struct networks_data {
-  services& with;
-  caf::event_based_actor* self;
-  child_set all; // by child_name
-  std::shared_ptr<host_service_keeper> zones, bgp;
-  host_watch::subscription stray_tables = {};
-};
-using networks_ptr = std::shared_ptr<networks_data>;
-using when_applied = std::function<void(const outcome<void>&)>;
-
 std::string child_name(const network_id& id) { return id.project == "default" ? id.name : id.key(); }
 
-caf::actor actor_of(const networks_ptr& me, const network_id& id) {
-  if (auto child = me->all.find(child_name(id))) return child;
-  return me->all.start(
-      child_name(id), [&with = me->with, id](caf::event_based_actor* child) { return network(child, with, id); },
-      "network/" + id.key());
+network_id network_of_child(const std::string& name) {
+  return name.contains('/') ? network_id::of_key(name) : network_id{"default", name};
 }
-
-bool is_there(const networks_ptr& me, const network_id& id) { return find_network(me->with.db.read(), id).has_value(); }
-
-// ---- what depends on a record
 
 struct dependents {
   std::vector<network_id> networks = {};
@@ -81,95 +68,6 @@ dependents dependents_of(const snapshot& records, table where, const std::string
   return {.zones = true, .bgp = where == table::config || where == table::networks || where == table::network_status};
 }
 
-// `then` gets the first failure.
-void refresh(const networks_ptr& me, const dependents& what, const when_applied& then) {
-  auto left = std::make_shared<size_t>(what.networks.size() + 2);
-  auto one_done = [left, first = std::make_shared<outcome<void>>(), then](const outcome<void>& done) {
-    if (*first) *first = done;
-    if (--*left == 0) then(*first);
-  };
-  for (auto& id : what.networks) ask<void>(me->self, actor_of(me, id), apply_network{}, one_done);
-  what.zones ? me->zones->refresh([one_done] { one_done({}); }) : one_done({});
-  what.bgp ? me->bgp->refresh([one_done] { one_done({}); }) : one_done({});
-}
-
-// The rules of an earlier release stay until those of all networks have replaced them.
-void apply_recorded(const networks_ptr& me) {
-  auto networks = networks_where(me->with.db.read(), [](auto&) { return true; });
-  refresh(me, {networks, true, true}, [me, any = !networks.empty()](const outcome<void>& done) {
-    if (!done) return log().error("Cannot apply a network: {}", done.error().message);
-    if (!any || !me->with.kernel) return;
-    on_blocking_thread(
-        me->self, me->with, [name = former_firewall_name(me->with.dir)] { return apply_firewall(name, {}); },
-        [](const outcome<bool>& removed) {
-          if (!removed) log().error("{}", removed.error().message);
-        });
-  });
-}
-
-// ---- requests and steps
-
-sure_promise begin(const networks_ptr& me, const follow_record_of& request) {
-  auto promise = promise_of(me->self);
-  on_blocking_thread(
-      me->self, me->with, [&with = me->with, request] { return plan_following(with, request); },
-      [me, promise](const outcome<std::shared_ptr<saga>>& plan) {
-        if (!plan) return promise.deliver(plan.error());
-        ask_for(promise, me->self, me->with.find(role::operations), begin_saga{*plan});
-      });
-  return promise;
-}
-
-void perform(const networks_ptr& me, const saga_step& step, const step_promise& promise) {
-  auto reply = [promise](const outcome<void>& done) { answer_step(promise, done); };
-  if (step.kind == "network.refresh") {
-    auto args = arguments_of<mail::NetworkRefreshStep>(step);
-    auto where = table_named(view(args->getTable())).value_or(table::config);
-    return refresh(me, dependents_of(me->with.db.read(), where, args->getKey()), reply);
-  }
-  auto it = network_of_step(me->with, step);
-  if (step.kind == "network.make") return ask<void>(me->self, actor_of(me, it.id()), apply_network{it}, reply);
-  bool remove = step.kind == "network.remove";
-  auto done = [me, reply, id = it.id(), remove](const outcome<void>& changed) {
-    if (!changed) return reply(changed);
-    if (remove && !is_there(me, id)) me->all.stop(child_name(id));
-    refresh(me, {.zones = true, .bgp = true}, reply);
-  };
-  // A network that was deleted before its application came through has nothing to apply; one that was created again
-  // before its removal came through stays.
-  if (remove == is_there(me, it.id()))
-    done({});
-  else if (remove)
-    ask<void>(me->self, actor_of(me, it.id()), take_down_network{it}, done);
-  else
-    ask<void>(me->self, actor_of(me, it.id()), apply_network{}, done);
-}
-
-void take_back(const networks_ptr& me, const saga_step& step, const undo_promise& promise) {
-  if (step.kind != "network.make") return promise.deliver();
-  auto it = network_of_step(me->with, step);
-  // Another creation of that name was faster: its network stays, as its record says.
-  if (is_there(me, it.id())) return ask_for(promise, me->self, actor_of(me, it.id()), apply_network{});
-  ask<void>(me->self, actor_of(me, it.id()), take_down_network{it},
-            [me, promise, id = it.id()](const outcome<void>& done) {
-              if (done) me->all.stop(child_name(id));
-              answer(promise, done);
-            });
-}
-
-// An instance does not say which networks it was on: each network looks for its NICs.
-answers<void> forget_everywhere(const networks_ptr& me, const forget_host& request) {
-  if (!ovn_owner(me->with.db.read()).empty()) tell(me->self, me->with.find(role::ovn), request);
-  if (me->all.all().empty()) return {};
-  auto promise = promise_of(me->self);
-  auto left = std::make_shared<size_t>(me->all.all().size());
-  auto one_done = [promise, left](const outcome<void>&) {
-    if (--*left == 0) promise.deliver();
-  };
-  for (auto& [name, child] : me->all.all()) ask<void>(me->self, child, request, one_done);
-  return promise;
-}
-
 void warn_of_watch(const services& with) {
   if (!with.kernel) return;
   auto& problem = with.kernel->problem();
@@ -177,53 +75,149 @@ void warn_of_watch(const services& with) {
                   : raise_warning(with, host_not_watched, "", "/1.0", problem);
 }
 
+/// Passes requests to the actors of the networks, and keeps the servers that all of them share.
+class networks_actor {
+public:
+  networks_actor(caf::event_based_actor* self, services& with)
+      : self_{self}, with_{with}, children_{self, with, "network"}, zones_{self, with, zone_service},
+        bgp_{self, with, bgp_service}, stray_tables_{self, with}, fibers_{self} {
+    warn_of_watch(with);
+    fibers_.run([this] { apply_recorded(); });
+    children_.supervise([this](const std::string& name, bool has_failed) {
+      const auto id = network_of_child(name);
+      if (has_failed && is_recorded(id)) tell(self_, actor_of(id), apply_network{});
+    });
+  }
+
+  handlers messages() {
+    return handlers{
+        [this](const follow_record_of& request) {
+          return fibers_.reply_with([this, request] { return begin_following(request); });
+        },
+        // An unmanaged bridge has no actor.
+        [this](const attach_nic& request) -> answers<host_addresses_reply> {
+          if (ovn_network(with_.db.read(), request.network()) && to_map(request->getOptions()).contains("network"))
+            return hand_over(self_, with_.find(role::ovn), request);
+          if (!is_recorded(request.network())) return host_addresses_reply{request.host()};
+          return hand_over(self_, actor_of(request.network()), request);
+        },
+        [this](const detach_nic& request) -> answers<void> {
+          if (ovn_network(with_.db.read(), request.network())) return hand_over(self_, with_.find(role::ovn), request);
+          if (!is_recorded(request.network())) return {};
+          return hand_over(self_, actor_of(request.network()), request);
+        },
+        [this](const forget_host& request) { return fibers_.reply_with([this, request] { return forget(request); }); },
+        [this](const step_act& act) {
+          return fibers_.reply_in_turn(with_, act, [this, act] { return as_step_reply(run_step(act.step())); });
+        },
+        [this](const step_undo& undo) {
+          return fibers_.reply_in_turn(with_, undo, [this, undo] { return undo_step(undo.step()); });
+        },
+        [](const resume& continuation) { continuation.run(); },
+    };
+  }
+
+private:
+  caf::actor actor_of(const network_id& id) {
+    if (auto child = children_.find(child_name(id))) return child;
+    const auto behavior = [&with = with_, id](caf::event_based_actor* child) { return network(child, with, id); };
+    return children_.start(child_name(id), behavior, "network/" + id.key());
+  }
+
+  bool is_recorded(const network_id& id) const { return find_network(with_.db.read(), id).has_value(); }
+
+  /// Sends the request to all of those actors at once, and returns the first failure when all have replied.
+  outcome<void> ask_all(const std::vector<caf::actor>& children, const letter& request) {
+    std::vector<awaited<outcome<void>>> replies;
+    replies.reserve(children.size());
+    for (const auto& child : children) replies.push_back(send_request<void>(self_, child, request));
+    outcome<void> result;
+    for (const auto& reply : replies)
+      if (auto done = reply.get(); result) result = std::move(done);
+    return result;
+  }
+
+  outcome<void> refresh(const dependents& outdated) {
+    if (outdated.zones) zones_.request_refresh();
+    if (outdated.bgp) bgp_.request_refresh();
+    std::vector<caf::actor> children;
+    children.reserve(outdated.networks.size());
+    for (const auto& id : outdated.networks) children.push_back(actor_of(id));
+    auto applied = ask_all(children, apply_network{});
+    if (outdated.zones) zones_.wait_for_refresh();
+    if (outdated.bgp) bgp_.wait_for_refresh();
+    return applied;
+  }
+
+  // The rules of an earlier release stay until those of all networks have replaced them.
+  void apply_recorded() {
+    const auto networks = networks_where(with_.db.read(), [](const auto&) { return true; });
+    if (const auto applied = refresh({networks, true, true}); !applied)
+      return log().error("Cannot apply a network: {}", applied.error().message);
+    if (networks.empty() || !with_.kernel) return;
+    const auto removed =
+        run_blocking(with_.blocking, [name = former_firewall_name(with_.dir)] { return apply_firewall(name, {}); });
+    if (!removed) log().error("{}", removed.error().message);
+  }
+
+  outcome<operation_record> begin_following(const follow_record_of& request) {
+    const auto plan =
+        TRY(run_blocking(with_.blocking, [&with = with_, &request] { return plan_following(with, request); }));
+    return begin_operation(self_, with_, plan);
+  }
+
+  // An instance does not record which networks it was on, so each network looks for its NICs.
+  outcome<void> forget(const forget_host& request) {
+    if (!ovn_owner(with_.db.read()).empty()) tell(self_, with_.find(role::ovn), request);
+    // A network that is deleted meanwhile fails the request, and has released everything anyway.
+    static_cast<void>(ask_all(children_.all() | std::views::values | std::ranges::to<std::vector>(), request));
+    return {};
+  }
+
+  outcome<void> run_step(const saga_step& step) {
+    if (step.kind == "network.refresh") {
+      const auto args = arguments_of<mail::NetworkRefreshStep>(step);
+      const auto where = table_named(view(args->getTable())).value_or(table::config);
+      const auto outdated = dependents_of(with_.db.read(), where, args->getKey());
+      return refresh(outdated);
+    }
+    const auto wanted = network_of_step(with_, step);
+    if (step.kind == "network.make") return await_reply<void>(self_, actor_of(wanted.id()), apply_network{wanted});
+    // A step that is completed late may find its network deleted, or created again.
+    if (step.kind == "network.remove" && !is_recorded(wanted.id())) TRY(remove(wanted));
+    if (step.kind == "network.apply" && is_recorded(wanted.id()))
+      TRY(await_reply<void>(self_, actor_of(wanted.id()), apply_network{}));
+    return refresh({.zones = true, .bgp = true});
+  }
+
+  outcome<void> undo_step(const saga_step& step) {
+    if (step.kind != "network.make") return {};
+    const auto unwanted = network_of_step(with_, step);
+    // Another creation of that name was faster, and its network stays.
+    if (is_recorded(unwanted.id())) return await_reply<void>(self_, actor_of(unwanted.id()), apply_network{});
+    TRY(await_reply<void>(self_, actor_of(unwanted.id()), take_down_network{unwanted}));
+    children_.stop(child_name(unwanted.id()));
+    return {};
+  }
+
+  outcome<void> remove(const managed_network& deleted) {
+    TRY(await_reply<void>(self_, actor_of(deleted.id()), take_down_network{deleted}));
+    if (!is_recorded(deleted.id())) children_.stop(child_name(deleted.id()));
+    return {};
+  }
+
+  caf::event_based_actor* const self_;
+  services& with_;
+  child_set children_; // by child_name
+  host_service_keeper zones_, bgp_;
+  stray_table_sweeper stray_tables_;
+  actor_fibers fibers_;
+};
+
 } // namespace
 
 caf::behavior networks(caf::event_based_actor* self, services& with) {
-  auto me =
-      std::make_shared<networks_data>(networks_data{with,
-                                                    self,
-                                                    {self, with, "network"},
-                                                    std::make_shared<host_service_keeper>(with, self, zone_service),
-                                                    std::make_shared<host_service_keeper>(with, self, bgp_service)});
-  self->attach_functor([me] {
-    me->zones->forget();
-    me->bgp->forget();
-    me->stray_tables.reset();
-  });
-  warn_of_watch(with);
-  apply_recorded(me);
-  me->stray_tables = watch_stray_tables(self, with);
-  me->all.supervise([me](const std::string& name, bool failed) {
-    auto id = name.find('/') == name.npos ? network_id{"default", name} : network_id::of_key(name);
-    if (failed && is_there(me, id)) tell(me->self, actor_of(me, id), apply_network{});
-  });
-  return handlers{
-      [me](const follow_record_of& request) { return begin(me, request); },
-      // A bridge of the host's own has no actor.
-      [me](const attach_nic& request) -> answers<host_addresses_reply> {
-        if (ovn_network(me->with.db.read(), request.network()) && to_map(request->getOptions()).contains("network"))
-          return hand_over(me->self, me->with.find(role::ovn), request);
-        if (!is_there(me, request.network())) return host_addresses_reply{request.host()};
-        return hand_over(me->self, actor_of(me, request.network()), request);
-      },
-      [me](const detach_nic& request) -> answers<void> {
-        if (ovn_network(me->with.db.read(), request.network()))
-          return hand_over(me->self, me->with.find(role::ovn), request);
-        if (!is_there(me, request.network())) return {};
-        return hand_over(me->self, actor_of(me, request.network()), request);
-      },
-      [me](const forget_host& request) { return forget_everywhere(me, request); },
-      [me](const step_act& act) {
-        return in_turn(me->self, me->with, act,
-                       [me, step = act.step()](const auto& promise) { perform(me, step, promise); });
-      },
-      [me](const step_undo& undo) {
-        return in_turn(me->self, me->with, undo,
-                       [me, step = undo.step()](const auto& promise) { take_back(me, step, promise); });
-      },
-      [](const resume& back) { back.run(); },
-  };
+  return make_actor_state<networks_actor>(self, with).messages();
 }
 
 } // namespace troupe

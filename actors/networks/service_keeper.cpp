@@ -21,108 +21,96 @@ std::string reason_of(const service_spec& by, const std::string& program, const 
 
 } // namespace
 
-service_keeper::service_keeper(services& with, caf::event_based_actor* self, warning_kind warning, std::string project,
+service_keeper::service_keeper(caf::event_based_actor* self, services& with, warning_kind warning, std::string project,
                                std::string url)
-    : with_{with}, self_{self}, warning_{warning}, project_{std::move(project)}, url_{std::move(url)} {}
+    : with_{with}, warning_{warning}, project_{std::move(project)}, url_{std::move(url)}, fibers_{self} {}
 
 void service_keeper::serve(service_spec spec) {
   spec_ = std::move(spec);
-  command_ = spec_.command;
-  if (command_.empty() && !told_.empty()) lives();
-  if (!process_) return run();
-  if (command_ != runs_) make_room();
+  if (spec_.command.empty() && !reported_cause_.empty()) clear_failure();
+  if (!process_) return start_if_needed();
+  if (spec_.command != running_command_) stop_outdated();
 }
 
-void service_keeper::end(const std::string& note, std::function<void()> then) {
-  if (!told_.empty()) lives();
-  command_.clear();
-  runs_.clear();
-  if (starting_) // what nobody sees yet
-    return when_started_.push_back([me = shared_from_this(), note, then] { me->end(note, then); });
-  on_blocking_thread(
-      self_, with_,
-      [&io = with_.io, note, running = std::exchange(process_, {})]() -> outcome<void> {
-        end_service(io, note, running);
-        return {};
-      },
-      [then](const outcome<void>&) { then(); });
+void service_keeper::end(const std::string& note) {
+  spec_.command.clear();
+  static_cast<void>(starting_.lock()); // a process that is starting is not visible yet
+  if (!reported_cause_.empty()) clear_failure();
+  running_command_.clear();
+  const auto ended = run_blocking(with_.blocking, [&io = with_.io, note, running = std::exchange(process_, {})] {
+    end_service(io, note, running);
+    return outcome<void>{};
+  });
+  if (!ended) log().warn("{}: its service process was not ended: {}", url_, ended.error().message);
 }
 
 // The signal would kill a process that has only just started.
 void service_keeper::reload() {
-  must_reload_ = starting_;
+  must_reload_ = !process_ && starting_.is_locked();
   if (!process_) return;
   if (handles_signal(process_->pid(), SIGHUP)) return process_->signal(SIGHUP);
-  send_later(self_, reload_pause, resume{[me = shared_from_this(), life = life_] {
-               if (life == me->life_) me->reload();
-             }});
+  schedule(reload_pause, [this] { reload(); });
 }
 
-void service_keeper::run() {
-  if (starting_ || process_ || command_.empty()) return;
-  starting_ = true;
-  auto ended = [actor = handle_of(self_), me = weak_from_this(), life = ++life_](child_exit how) {
-    post(actor, resume{[me, life, how] {
-           if (auto alive = me.lock()) alive->on_ended(life, how);
-         }});
-  };
-  service_start what{with_.io, spec_.note, command_, spec_.check_free, ended};
-  on_blocking_thread(
-      self_, with_, [what] { return start_service(what); },
-      [me = shared_from_this(), command = command_](outcome<process> done) {
-        me->starting_ = false;
-        me->enter_started(command, std::move(done));
-        for (auto& next : std::exchange(me->when_started_, {})) next();
-      });
+void service_keeper::start_if_needed() {
+  if (!serves() && !spec_.command.empty()) fibers_.run([this] { start(); });
 }
 
-void service_keeper::enter_started(command_line command, outcome<process> done) {
-  auto ended = std::exchange(ended_early_, std::nullopt);
-  if (!done) return command_ == command ? try_later(done.error().message) : run();
-  process_ = std::move(*done);
-  runs_ = std::move(command);
-  if (command_ != runs_) make_room();
-  if (ended) return on_ended(life_, *ended);
+void service_keeper::start() {
+  auto locked = starting_.lock();
+  const auto command = spec_.command;
+  const auto on_exit = fibers_.callback<child_exit>(std::bind_front(&service_keeper::handle_exit, this, ++launches_));
+  const service_start request{with_.io, spec_.note, command, spec_.check_free, on_exit};
+  auto started = run_blocking(with_.blocking, [&] { return start_service(request); });
+  locked.reset();
+  if (!started && spec_.command == command) return retry_later(started.error().message, false);
+  if (!started) return schedule({}, [this] { start_if_needed(); });
+
+  process_ = std::move(*started);
+  running_command_ = command;
+  if (spec_.command != command) stop_outdated();
   if (must_reload_) reload();
-  send_later(self_, healthy_after, resume{[me = shared_from_this(), life = life_] {
-               if (life == me->life_ && me->process_) me->lives();
-             }});
+  schedule(healthy_after, [this] {
+    if (process_) clear_failure();
+  });
 }
 
-void service_keeper::on_ended(uint64_t life, const child_exit& how) {
-  if (life != life_) return;
-  if (starting_) { // its starter has not told yet that it runs
-    ended_early_ = how;
-    return;
-  }
+void service_keeper::handle_exit(uint64_t launch, const child_exit& exit) {
+  if (launch != launches_) return;
+  static_cast<void>(starting_.lock()); // its start may not have returned yet
+  if (!process_) return;
   process_.reset();
-  if (runs_.empty()) return run(); // it was told to make room for another
-  try_later(reason_of(spec_, runs_.front(), how), true);
+  if (running_command_.empty()) return start_if_needed();
+  retry_later(reason_of(spec_, running_command_.front(), exit), true);
 }
 
-// The next one begins when it has ended.
-void service_keeper::make_room() {
-  runs_.clear();
+// Its exit starts the next one.
+void service_keeper::stop_outdated() {
+  running_command_.clear();
   process_->signal(SIGTERM);
 }
 
-// That it ended counts each time; that it cannot start is told once for each reason.
-void service_keeper::try_later(const std::string& why, bool ended) {
-  if (ended || why != told_) {
-    log().warn("{}: {}", url_, why);
-    raise_warning(with_, warning_, project_, url_, why);
-    told_ = why;
+// Each exit is reported. A start that fails is reported once for each cause.
+void service_keeper::retry_later(const std::string& cause, bool has_exited) {
+  if (has_exited || cause != reported_cause_) {
+    log().warn("{}: {}", url_, cause);
+    raise_warning(with_, warning_, project_, url_, cause);
+    reported_cause_ = cause;
   }
-  auto wait = std::chrono::milliseconds{250} * ((1u << std::min(failures_++, backoff_max)) - 1);
-  send_later(self_, wait, resume{[me = shared_from_this(), life = life_] {
-               if (life == me->life_) me->run();
-             }});
+  const auto pause = std::chrono::milliseconds{250} * ((1U << std::min(failures_++, backoff_max)) - 1);
+  schedule(pause, [this] { start_if_needed(); });
 }
 
-void service_keeper::lives() {
+void service_keeper::clear_failure() {
   failures_ = 0;
-  told_.clear();
+  reported_cause_.clear();
   resolve_warning(with_, warning_, project_, url_);
+}
+
+void service_keeper::schedule(std::chrono::nanoseconds delay, std::function<void()> action) {
+  fibers_.start_after(delay, [this, launch = launches_, action = std::move(action)] {
+    if (launch == launches_) action();
+  });
 }
 
 } // namespace troupe

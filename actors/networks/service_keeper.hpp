@@ -1,7 +1,9 @@
 #pragma once
 
+#include "actors/messaging/actor_fibers.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/networks/service_process.hpp"
+#include "runtime/fiber_mutex.hpp"
 
 #include <optional>
 
@@ -16,45 +18,46 @@ struct service_spec {
 
 /// Keeps one service running, such as the dnsmasq of a network. The process is restarted when its arguments change and
 /// when it ends, and there is a warning while none runs. Part of an actor; nothing here blocks it.
-class service_keeper : public std::enable_shared_from_this<service_keeper> {
+/// The process outlives its keeper.
+class service_keeper {
 public:
-  service_keeper(services& with, caf::event_based_actor* self, warning_kind warning, std::string project,
+  service_keeper(caf::event_based_actor* self, services& with, warning_kind warning, std::string project,
                  std::string url);
 
   void serve(service_spec spec);
-  /// Ends the process, also one that an earlier daemon started; then `then`.
-  void end(const std::string& note, std::function<void()> then);
+  /// For a fiber: ends the process, also one that an earlier daemon started.
+  void end(const std::string& note);
   /// Sends SIGHUP, as soon as the process handles it.
   void reload();
   /// It runs, or is about to.
-  bool serves() const { return starting_ || process_; }
+  bool serves() const { return starting_.is_locked() || process_; }
   /// The process goes on, unwatched.
   void forget() { process_.reset(); }
 
 private:
   using command_line = std::vector<std::string>;
 
-  void run();
-  void enter_started(command_line command, outcome<process> done);
-  void on_ended(uint64_t life, const child_exit& how);
-  void lives(); // for a while now, or need not any more
-  void make_room();
-  void try_later(const std::string& why, bool ended = false);
+  void start_if_needed();
+  void start();
+  void handle_exit(uint64_t launch, const child_exit& exit);
+  void stop_outdated();
+  void retry_later(const std::string& cause, bool has_exited);
+  void clear_failure();
+  /// Runs `action` after that time, unless another process has been launched since.
+  void schedule(std::chrono::nanoseconds delay, std::function<void()> action);
 
   services& with_;
-  caf::event_based_actor* self_;
   warning_kind warning_;
   std::string project_, url_;
   service_spec spec_;
-  command_line command_; // of the process that shall run
-  command_line runs_;    // of the one that does; empty: it was told to end
+  command_line running_command_; // empty: the process was told to end
   process process_;
-  bool starting_ = false, must_reload_ = false;
-  uint64_t life_ = 0; // of the process: what is told of an earlier one comes too late
-  std::optional<child_exit> ended_early_;
-  unsigned failures_ = 0; // since it lived for a while
-  std::string told_;      // why it does not run
-  std::vector<std::function<void()>> when_started_;
+  fiber_mutex starting_;
+  bool must_reload_ = false; // after the start
+  uint64_t launches_ = 0;
+  unsigned failures_ = 0;      // since a process last ran for a while
+  std::string reported_cause_; // of the warning
+  actor_fibers fibers_;
 };
 
 } // namespace troupe

@@ -56,28 +56,26 @@ outcome<void> delete_stray_tables(const store& db, const state_dir& dir) {
   return {};
 }
 
-void sweep_tables(caf::event_based_actor* self, services& with, const std::shared_ptr<std::atomic<bool>>& is_asked) {
-  *is_asked = false;
-  on_blocking_thread(
-      self, with, [&with] { return delete_stray_tables(with.db, with.dir); },
-      [&with](const outcome<void>& done) {
-        done ? resolve_warning(with, stray_tables_left, "", "/1.0")
-             : raise_warning(with, stray_tables_left, "", "/1.0", done.error().message);
-      });
-}
-
 } // namespace
 
-host_watch::subscription watch_stray_tables(caf::event_based_actor* self, services& with) {
-  if (!with.kernel || !with.kernel->problem().empty()) return nullptr;
-  auto is_asked = std::make_shared<std::atomic<bool>>();
-  resume sweep{[self, &with, is_asked] { sweep_tables(self, with, is_asked); }};
-  auto notify = [actor = handle_of(self), &with, is_asked, sweep](const host_watch::notice& it) {
-    if ((it.name.empty() || is_table_of(with.dir, it.name)) && !is_asked->exchange(true)) post(actor, sweep);
+stray_table_sweeper::stray_table_sweeper(caf::event_based_actor* self, services& with)
+    : with_{with}, sweeps_{self, [this] { sweep(); }}, callbacks_{self} {
+  if (!with.kernel || !with.kernel->problem().empty()) return;
+  const auto request_sweep = callbacks_.callback<>([this] { sweeps_.request(); });
+  const auto notify = [&with, is_requested = is_requested_, request_sweep](const host_watch::notice& table) {
+    if ((table.name.empty() || is_table_of(with.dir, table.name)) && !is_requested->exchange(true)) request_sweep();
   };
-  auto out = with.kernel->subscribe({.unclaimed_tables = true}, notify);
-  sweep.run();
-  return out;
+  watch_ = with.kernel->subscribe({.unclaimed_tables = true}, notify);
+  sweeps_.request();
+}
+
+void stray_table_sweeper::sweep() {
+  *is_requested_ = false;
+  const auto swept = run_blocking(with_.blocking, [&with = with_] { return delete_stray_tables(with.db, with.dir); });
+  if (swept)
+    resolve_warning(with_, stray_tables_left, "", "/1.0");
+  else
+    raise_warning(with_, stray_tables_left, "", "/1.0", swept.error().message);
 }
 
 } // namespace troupe
