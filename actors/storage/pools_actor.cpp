@@ -3,11 +3,12 @@
 #include "actors/storage/volumes.hpp"
 #include "messages/try.hpp"
 
-#include "actors/messaging/ask.hpp"
+#include "actors/messaging/actor_fibers.hpp"
+#include "actors/messaging/actor_state.hpp"
 #include "actors/messaging/child_set.hpp"
-#include "actors/operations/operation_record.hpp"
-#include "actors/projects/project_claims.hpp"
+#include "actors/operations/helper_steps.hpp"
 #include "actors/records/member_parts.hpp"
+#include "actors/storage/change_queues.hpp"
 #include "actors/storage/pool_plans.hpp"
 #include "actors/storage/pool_site.hpp"
 #include "actors/storage/trash_plans.hpp"
@@ -21,252 +22,246 @@
 #include "runtime/base/text.hpp"
 
 #include <caf/event_based_actor.hpp>
-#include <deque>
 
 namespace troupe {
 namespace {
 
-struct pools_data {
-  services& with;
-  caf::event_based_actor* self;
-  child_set all;
-  // PROJECT/POOL/VOLUME, or POOL/ for the pool itself -> what waits for the end of its change.
-  std::map<std::string, std::deque<std::function<void()>>> changing;
-  std::map<std::string, std::pair<std::string, std::string>> ends; // operation -> what it changes, and what it claimed
-  backup_starter backups;
-};
-using pools_ptr = std::shared_ptr<pools_data>;
+// The arguments of the steps that create, take and destroy a pool are its config, and a few keys that begin with "@".
 
-caf::actor add(const pools_ptr& me, const std::string& name, const driver_ptr& driver) {
-  me->with.pools->enter(name, driver);
-  auto start = [&with = me->with, name, driver](caf::event_based_actor* actor) {
-    return pool(actor, with, name, driver);
-  };
-  return me->all.start(name, start, "storage-pool/" + name);
-}
+std::string pool_of_step(const saga_step& step) { return std::string{get(step.args, "@pool")}; }
 
-void remove(const pools_ptr& me, const std::string& name) {
-  me->all.stop(name);
-  me->with.pools->forget(name);
-  resolve_pool_warnings(me->with, name);
-}
-
-void open_recorded(const pools_ptr& me) {
-  auto records = me->with.db.read();
-  records.scan(table_here(records, table::pools), "", [&](std::string_view key, std::string_view bytes) {
-    message<schema::PoolSpec>::from_bytes(bytes).read([&](schema::PoolSpec::Reader p) {
-      auto driver = me->with.pools->find(key); // of the actor that was here before
-      if (!driver) driver = make_driver(me->with, std::string{key}, text(p.getDriver()), to_map(p.getConfig()));
-      if (driver)
-        tell(me->self, add(me, std::string{key}, driver), open_pool{});
-      else
-        log().error("Pool {}: no driver \"{}\"", key, view(p.getDriver()));
-    });
-    return true;
-  });
-}
-
-answers<operation_record> begin(const pools_ptr& me, outcome<std::shared_ptr<saga>> plan) {
-  if (!plan) return plan.error();
-  return hand_over(me->self, me->with.find(role::operations), begin_saga{*plan});
-}
-
-// ---- one change of each pool and of each custom volume after the other
-
-using planner = std::function<outcome<std::shared_ptr<saga>>()>;
-
-void serve_next(const pools_ptr& me, const std::string& what) {
-  auto at = me->changing.find(what);
-  if (at == me->changing.end()) return;
-  if (at->second.empty()) {
-    me->changing.erase(at);
-    return;
-  }
-  auto next = std::move(at->second.front());
-  at->second.pop_front();
-  next();
-}
-
-void change_ended(const pools_ptr& me, const std::string& what, const std::string& claimant) {
-  if (!claimant.empty()) send(me->self, me->with.find(role::instances), release_use{claimant});
-  serve_next(me, what);
-}
-
-void submit(const pools_ptr& me, const std::shared_ptr<saga>& plan, const std::string& what,
-            const sure_promise& promise) {
-  auto claimant = plan->claim ? plan->claimant : std::string{};
-  auto begun = [me, what, claimant, promise](const outcome<operation_record>& record) {
-    if (record)
-      me->ends.emplace(id_of(*record), std::pair{what, claimant});
-    else
-      change_ended(me, what, claimant);
-    answer(promise, record);
-  };
-  ask<operation_record>(me->self, me->with.find(role::operations), begin_saga{plan}, begun);
-}
-
-void begin_change(const pools_ptr& me, const planner& make, const std::string& what, const sure_promise& promise) {
-  auto made = make();
-  if (!made) {
-    promise.deliver(made.error());
-    return serve_next(me, what);
-  }
-  auto plan = *made;
-  plan->owner = me->self;
-  if (!plan->claim) return submit(me, plan, what, promise);
-  auto granted = [me, plan, what, promise](const outcome<void>& yes) {
-    if (yes) return submit(me, plan, what, promise);
-    promise.deliver(yes.error());
-    serve_next(me, what);
-  };
-  ask<void>(me->self, me->with.find(role::instances), claim_use{plan->claimant, plan->claimant, *plan->claim}, granted);
-}
-
-answers<operation_record> change(const pools_ptr& me, const std::string& what, const planner& make) {
-  constexpr size_t waiting_most = 64;
-  auto promise = promise_of(me->self);
-  auto work = [me, make, what, promise] { begin_change(me, make, what, promise); };
-  auto [at, idle] = me->changing.try_emplace(what);
-  if (idle)
-    work();
-  else if (at->second.size() >= waiting_most)
-    promise.deliver(error{fault::busy, "Too many changes of " + what + " are waiting; try again"});
-  else
-    at->second.push_back(work);
-  return promise;
-}
-
-// The volume may move to another member while the request waits for its turn.
-template <class Request>
-answers<operation_record> change_volume(const pools_ptr& me, const std::string& name, const Request& request) {
-  constexpr bool creates = std::is_same_v<Request, create_volume> || std::is_same_v<Request, import_volume_backup>;
-  std::shared_ptr<const header> head;
-  if constexpr (requires { request.head; })
-    head = request.head;
-  else
-    head = request.request.head;
-  auto where = place_of(me->with.db.read(), *head, request.pool, name);
-  return change(me, where.key(), [me, request, where]() -> outcome<std::shared_ptr<saga>> {
-    auto records = me->with.db.read();
-    if (!creates) TRY(check_not_on_other_member(records, where));
-    auto plan = TRY(plan_of(records, request));
-    TRY(keep_in_trash(me->with, *plan));
-    return plan;
-  });
-}
-
-void on_end(const pools_ptr& me, const operation_ended& over) {
-  auto at = me->ends.find(over.id());
-  if (at == me->ends.end()) return;
-  auto [volume, claimant] = std::move(at->second);
-  me->ends.erase(at);
-  change_ended(me, volume, claimant);
-}
-
-// ---- steps
-
-config_map config_of(const saga_step& step) {
+outcome<driver_ptr> new_driver_for(const services& with, const saga_step& step) {
   auto config = step.args;
-  std::erase_if(config, [](auto& entry) { return entry.first.starts_with('@'); });
-  return config;
+  std::erase_if(config, [](const auto& entry) { return entry.first.starts_with('@'); });
+  auto driver = make_driver(with, pool_of_step(step), std::string{get(step.args, "@driver")}, config);
+  if (!driver) return fail(fault::internal, "No driver for pool " + pool_of_step(step));
+  return driver;
 }
 
-bool has_pool(const pools_ptr& me, const std::string& name) {
-  auto records = me->with.db.read();
-  return records.get(table_here(records, table::pools), name).has_value();
+/// The driver of the pool's actor, if there is one, because the calls of one driver wait for each other.
+outcome<driver_ptr> driver_for(const services& with, const saga_step& step) {
+  if (auto driver = with.pools->find(pool_of_step(step))) return driver;
+  return new_driver_for(with, step);
 }
 
-// Makes or removes the pool itself; what lies in it belongs to its actor.
-void change_pool(const pools_ptr& me, const std::string& operation, const saga_step& step, bool make,
-                 const std::function<void(const outcome<void>&)>& then) {
-  auto name = std::string{get(step.args, "@pool")};
-  if (!make && has_pool(me, name)) return then({}); // another operation has created it again
-  // The one that its actor has, if there is one: its calls wait for each other.
-  auto driver = me->with.pools->find(name);
-  if (!driver) driver = make_driver(me->with, name, std::string{get(step.args, "@driver")}, config_of(step));
-  if (!driver) return then(fail(fault::internal, "No driver for pool " + name));
-  if (!make) remove(me, name);
-  on_thread_of(
-      me->with.pools->threads_of(name), me->self,
-      [driver, make, had_volumes = step.kind == "pool.destroy", keeps = step.args.contains("@keeps"), name, operation,
-       &db = me->with.db]() -> outcome<void> {
-        if (keeps) return driver->close();
-        if (had_volumes && driver->open()) // else there is nothing left of it
-          TRY(vacate_pool({db, name, *driver, operation}, true));
-        if (!make) return driver->destroy();
-        TRY(driver->create());
-        return driver->open();
-      },
-      [me, then, name, driver, make](const outcome<void>& done) {
-        if (done && make) tell(me->self, add(me, name, driver), open_pool{});
-        then(done);
-      });
+/// Blocks.
+outcome<void> destroy_storage(services& with, storage_driver& driver, const std::string& operation,
+                              const saga_step& step) {
+  if (step.args.contains("@keeps")) return driver.close();
+  const auto name = pool_of_step(step);
+  if (step.kind == "pool.destroy" && driver.open()) // otherwise it has never had volumes, or nothing is left of it
+    TRY(vacate_pool({with.db, name, driver, operation}, true));
+  return driver.destroy();
 }
 
-// A pool that was there before: it is brought up, and never destroyed.
-void take_pool(const pools_ptr& me, const saga_step& step, const step_promise& promise) {
-  auto name = std::string{get(step.args, "@pool")};
-  auto driver = make_driver(me->with, name, std::string{get(step.args, "@driver")}, config_of(step));
-  if (!driver) return promise.deliver(error{fault::internal, "No driver for pool " + name});
-  on_thread_of(
-      me->with.pools->threads_of(name), me->self, [driver] { return driver->open(); },
-      [me, promise, name, driver](const outcome<void>& done) {
-        if (!done) return promise.deliver(done.error());
-        tell(me->self, add(me, name, driver), open_pool{});
-        promise.deliver(step_done{});
-      });
-}
+/// Creates and deletes pools, plans the changes of custom volumes, and passes steps to the actor of their pool.
+class pools_actor {
+public:
+  pools_actor(caf::event_based_actor* self, services& with)
+      : self_{self}, with_{with}, children_{self, with, "pool"}, changes_{self, with}, fibers_{self} {
+    open_recorded();
+    children_.supervise([this](const std::string& name, bool) { start_pool(name, with_.pools->find(name)); });
+  }
 
-void let_pool_go(const pools_ptr& me, const saga_step& step, const undo_promise& promise) {
-  auto name = std::string{get(step.args, "@pool")};
-  if (has_pool(me, name)) return promise.deliver();
-  remove(me, name);
-  on_thread_of(
-      me->with.pools->threads_of(name), me->self,
-      [driver = make_driver(me->with, name, std::string{get(step.args, "@driver")}, config_of(step))] {
-        return driver ? driver->close() : outcome<void>{};
-      },
-      [promise](const outcome<void>& done) { // instances of before may run there
-        !done&& done.error().code != fault::in_use ? promise.deliver(done.error()) : promise.deliver();
-      });
-}
+  handlers messages() { return pool_requests().with(volume_requests()).with(steps()); }
 
-step_promise change_pool_in_turn(const pools_ptr& me, const step_act& act) {
-  return in_turn(me->self, me->with, act, [me, act](const step_promise& promise) {
-    change_pool(me, act.operation(), act.step(), act.kind() == "pool.create",
-                [promise](auto& done) { answer_step(promise, done); });
-  });
-}
+private:
+  handlers pool_requests() {
+    return handlers{
+        [this](const envelope<schema::PoolsPost>& request) {
+          return change_pool(request.body.view()->getName(), request);
+        },
+        [this](const recover_pool& request) { return change_pool(request.request.body.view()->getName(), request); },
+        [this](const delete_pool& request) { return change_pool(request.pool, request); },
+        [this](const update_pool& request) { return change_pool(request.pool, request); },
+        [this](const follow_record_of& request) { return change_pool(request.key, request); },
+        [this](const borrow_volume& request) { return pass_to_pool(request->getPool(), request); },
+        [this](const borrow_driver& request) { return pass_to_pool(request->getPool(), request); },
+    };
+  }
 
-undo_promise undo_pool_in_turn(const pools_ptr& me, const step_undo& undo) {
-  return in_turn(me->self, me->with, undo, [me, undo](const undo_promise& promise) {
-    change_pool(me, undo.operation(), undo.step(), false, [promise](auto& done) { answer(promise, done); });
-  });
-}
+  handlers volume_requests() {
+    return handlers{
+        [this](const create_volume& request) -> answers<operation_record> {
+          // A download takes no turn here: its server would decide how long the changes of that name wait.
+          if (is_download(request)) return hand_over(self_, with_.find(role::images), request);
+          if (member_of_source(with_.db.read(), request) != 0)
+            return hand_over(self_, with_.find(role::moves), request);
+          return change_volume(request.request.body.view()->getName(), request);
+        },
+        [this](const update_volume& request) { return change_volume(request.name, request); },
+        [this](const move_volume& request) { return change_volume(request.name, request); },
+        [this](const delete_volume& request) { return change_volume(request.name, request); },
+        [this](const restore_volume& request) { return change_volume(request.name, request); },
+        [this](const snapshot_volume& request) { return change_volume(request.name, request); },
+        [this](const change_volume_snapshot& request) { return change_volume(request.name, request); },
+        [this](const import_volume_backup& request) { return change_volume(request.name, request); },
+        // These wait for no other change, and none waits for them, because packing takes long.
+        [this](const back_up_volume& request) {
+          return backups_.start(self_, with_, plan_of(with_.db.read(), request, backups_));
+        },
+        [this](const change_volume_backup& request) -> answers<operation_record> {
+          const auto plan = plan_of(with_.db.read(), request);
+          if (!plan) return plan.error();
+          return hand_over(self_, with_.find(role::operations), begin_saga{*plan});
+        },
+    };
+  }
 
-template <class Request>
-answers<typename Request::reply_type> to_pool(const pools_ptr& me, const std::string& name, const Request& request) {
-  auto child = me->all.find(name);
-  if (!child) return error{fault::not_found, "Storage pool not found"};
-  return hand_over(me->self, child, request);
-}
+  handlers steps() {
+    return handlers{
+        [this](const step_act& act) { return run_step(act); },
+        [this](const step_undo& undo) { return undo_step(undo); },
+        [this](const step_interrupt& step) {
+          if (const auto child = children_.find(std::string{step.arg("pool")})) send(self_, child, step);
+        },
+        [this](const operation_ended& ended) { changes_.end(ended.id()); },
+        [](const resume& continuation) { continuation.run(); },
+    };
+  }
 
-// What lay in a pool went with it.
-bool went_with_pool(const pools_ptr& me, const saga_step& step) {
-  auto pool = std::string{get(step.args, "pool")};
-  return !me->all.find(pool) && !has_pool(me, pool);
-}
+  // ---- the actors of the pools
 
-answers<step_done> do_in_pool(const pools_ptr& me, const step_act& act) {
-  bool removes = has_word("volume.destroy image.unload bucket.verify", act.kind());
-  if (removes && (went_with_pool(me, act.step()) || is_released(me->with, act.arg("pool")))) return step_done{};
-  return to_pool(me, std::string{act.arg("pool")}, act);
-}
+  void open_recorded() {
+    const auto records = with_.db.read();
+    records.scan(table_here(records, table::pools), "", [&](std::string_view key, std::string_view bytes) {
+      const std::string name{key};
+      const auto spec = message<schema::PoolSpec>::from_bytes(bytes).view();
+      auto driver = with_.pools->find(name); // from before this actor's restart
+      if (!driver) driver = make_driver(with_, name, text(spec->getDriver()), to_map(spec->getConfig()));
+      if (driver)
+        start_pool(name, driver);
+      else
+        log().error("Pool {}: no driver \"{}\"", name, view(spec->getDriver()));
+      return true;
+    });
+  }
 
-answers<void> undo_by_pool(const pools_ptr& me, const step_undo& undo) {
-  if (went_with_pool(me, undo.step())) return {};
-  return to_pool(me, std::string{undo.arg("pool")}, undo);
-}
+  void start_pool(const std::string& name, const driver_ptr& driver) {
+    with_.pools->enter(name, driver);
+    const auto behavior = [&with = with_, name, driver](caf::event_based_actor* child) {
+      return pool(child, with, name, driver);
+    };
+    tell(self_, children_.start(name, behavior, "storage-pool/" + name), open_pool{});
+  }
+
+  void stop_pool(const std::string& name) {
+    children_.stop(name);
+    with_.pools->forget(name);
+    resolve_pool_warnings(with_, name);
+  }
+
+  bool is_recorded(const std::string& name) const {
+    const auto records = with_.db.read();
+    return records.get(table_here(records, table::pools), name).has_value();
+  }
+
+  template <class Request>
+  answers<typename Request::reply_type> pass_to_pool(const std::string& name, const Request& request) {
+    const auto child = children_.find(name);
+    if (!child) return error{fault::not_found, "Storage pool not found"};
+    return hand_over(self_, child, request);
+  }
+
+  // ---- requests
+
+  answers<operation_record> queue_change(std::string key, change_queues::planner make_plan) {
+    return fibers_.reply_with(
+        [this, key = std::move(key), make_plan = std::move(make_plan)] { return changes_.begin(key, make_plan); });
+  }
+
+  template <class Request>
+  answers<operation_record> change_pool(const std::string& name, const Request& request) {
+    return queue_change(name + '/', [&with = with_, request] { return plan_pool(with, request); });
+  }
+
+  template <class Request>
+  answers<operation_record> change_volume(const std::string& name, const Request& request) {
+    constexpr bool creates = std::is_same_v<Request, create_volume> || std::is_same_v<Request, import_volume_backup>;
+    std::shared_ptr<const header> head;
+    if constexpr (requires { request.head; })
+      head = request.head;
+    else
+      head = request.request.head;
+    const auto place = place_of(with_.db.read(), *head, request.pool, name);
+    return queue_change(place.key(), [&with = with_, request, place]() -> outcome<std::shared_ptr<saga>> {
+      const auto records = with.db.read();
+      if (!creates) TRY(check_not_on_other_member(records, place)); // it may have moved while the request waited
+      auto plan = TRY(plan_of(records, request));
+      TRY(keep_in_trash(with, *plan));
+      return plan;
+    });
+  }
+
+  // ---- steps
+
+  answers<step_done> run_step(const step_act& act) {
+    const auto kind = act.kind();
+    if (kind == "pool.create" || kind == "pool.take")
+      return fibers_.reply_in_turn(with_, act, [this, act] { return as_step_reply(add_pool(act.step())); });
+    if (kind == "pool.destroy")
+      return fibers_.reply_in_turn(with_, act,
+                                   [this, act] { return as_step_reply(destroy_pool(act.operation(), act.step())); });
+    const std::string name{act.arg("pool")};
+    const bool removes = has_word("volume.destroy image.unload bucket.verify", kind);
+    if (removes && (is_deleted(name) || is_released(with_, name))) return step_done{};
+    return pass_to_pool(name, act);
+  }
+
+  answers<void> undo_step(const step_undo& undo) {
+    if (undo.kind() == "pool.take")
+      return fibers_.reply_in_turn(with_, undo, [this, undo] { return release_pool(undo.step()); });
+    if (undo.kind() == "pool.create")
+      return fibers_.reply_in_turn(with_, undo, [this, undo] { return destroy_pool(undo.operation(), undo.step()); });
+    const std::string name{undo.arg("pool")};
+    if (is_deleted(name)) return {};
+    return pass_to_pool(name, undo);
+  }
+
+  /// Its volumes were deleted with it.
+  bool is_deleted(const std::string& name) const { return !children_.find(name) && !is_recorded(name); }
+
+  /// "pool.create" creates the storage, and "pool.take" opens one that exists.
+  outcome<void> add_pool(const saga_step& step) {
+    const bool creates = step.kind == "pool.create";
+    const auto name = pool_of_step(step);
+    const auto driver = TRY(creates ? driver_for(with_, step) : new_driver_for(with_, step));
+    TRY(run_blocking(with_.pools->threads_of(name), [&]() -> outcome<void> {
+      if (creates) TRY(driver->create());
+      return driver->open();
+    }));
+    start_pool(name, driver);
+    return {};
+  }
+
+  outcome<void> destroy_pool(const std::string& operation, const saga_step& step) {
+    const auto name = pool_of_step(step);
+    if (is_recorded(name)) return {}; // another operation has created it again
+    const auto driver = TRY(driver_for(with_, step));
+    stop_pool(name);
+    return run_blocking(with_.pools->threads_of(name),
+                        [&, &with = with_] { return destroy_storage(with, *driver, operation, step); });
+  }
+
+  /// Undoes "pool.take". The storage existed before, so it is never destroyed.
+  outcome<void> release_pool(const saga_step& step) {
+    const auto name = pool_of_step(step);
+    if (is_recorded(name)) return {};
+    stop_pool(name);
+    const auto driver = new_driver_for(with_, step);
+    if (!driver) return {}; // so it was never opened
+    auto closed = run_blocking(with_.pools->threads_of(name), [&] { return (*driver)->close(); });
+    const bool has_running_instances = !closed && closed.error().code == fault::in_use;
+    return has_running_instances ? outcome<void>{} : closed;
+  }
+
+  caf::event_based_actor* const self_;
+  services& with_;
+  child_set children_;
+  change_queues changes_;
+  backup_starter backups_;
+  actor_fibers fibers_;
+};
 
 } // namespace
 
@@ -293,71 +288,7 @@ outcome<driver_ptr> driver_of_pool(const services& with, std::string_view pool) 
 }
 
 caf::behavior pools(caf::event_based_actor* self, services& with) {
-  auto me = std::make_shared<pools_data>(pools_data{with, self, {self, with, "pool"}});
-  self->attach_functor([me] { me->changing.clear(); }); // what waits refers to us, and would never be answered
-  open_recorded(me);
-  me->all.supervise(
-      [me](const std::string& name, bool) { tell(me->self, add(me, name, me->with.pools->find(name)), open_pool{}); });
-  return handlers{
-      [me](const envelope<schema::PoolsPost>& request) {
-        auto name = request.body.read([](auto post) { return text(post.getName()); });
-        return change(me, name + '/', [me, request] { return plan_pool(me->with, request); });
-      },
-      [me](const recover_pool& request) {
-        auto name = request.request.body.read([](auto post) { return text(post.getName()); });
-        return change(me, name + '/', [me, request] { return plan_pool(me->with, request); });
-      },
-      [me](const delete_pool& request) {
-        return change(me, request.pool + '/', [me, request] { return plan_pool(me->with, request); });
-      },
-      [me](const update_pool& request) {
-        return change(me, request.pool + '/', [me, request] { return plan_pool(me->with, request); });
-      },
-      [me](const follow_record_of& request) {
-        return change(me, request.key + '/', [me, request] { return plan_pool(me->with, request); });
-      },
-      [me](const create_volume& request) -> answers<operation_record> {
-        // It takes no turn here: its server would decide how long the changes of that name wait.
-        if (is_download(request)) return hand_over(me->self, me->with.find(role::images), request);
-        if (member_of_source(me->with.db.read(), request) != 0)
-          return hand_over(me->self, me->with.find(role::moves), request);
-        auto name = request.request.body.read([](auto post) { return text(post.getName()); });
-        return change_volume(me, name, request);
-      },
-      [me](const update_volume& request) { return change_volume(me, request.name, request); },
-      [me](const move_volume& request) { return change_volume(me, request.name, request); },
-      [me](const delete_volume& request) { return change_volume(me, request.name, request); },
-      [me](const restore_volume& request) { return change_volume(me, request.name, request); },
-      [me](const snapshot_volume& request) { return change_volume(me, request.name, request); },
-      [me](const change_volume_snapshot& request) { return change_volume(me, request.name, request); },
-      [me](const import_volume_backup& request) { return change_volume(me, request.name, request); },
-      // These wait for no other change, and none waits for them: packing takes its time.
-      [me](const back_up_volume& request) {
-        return me->backups.start(me->self, me->with, plan_of(me->with.db.read(), request, me->backups));
-      },
-      [me](const change_volume_backup& request) { return begin(me, plan_of(me->with.db.read(), request)); },
-      [me](const operation_ended& over) { on_end(me, over); },
-      [me](const borrow_volume& request) { return to_pool(me, request->getPool(), request); },
-      [me](const borrow_driver& request) { return to_pool(me, request->getPool(), request); },
-      [me](const step_act& act) -> answers<step_done> {
-        if (act.kind() == "pool.create" || act.kind() == "pool.destroy") return change_pool_in_turn(me, act);
-        if (act.kind() == "pool.take")
-          return in_turn(me->self, me->with, act,
-                         [me, act](const auto& promise) { take_pool(me, act.step(), promise); });
-        return do_in_pool(me, act);
-      },
-      [me](const step_undo& undo) -> answers<void> {
-        if (undo.kind() == "pool.take")
-          return in_turn(me->self, me->with, undo,
-                         [me, undo](const auto& promise) { let_pool_go(me, undo.step(), promise); });
-        if (undo.kind() == "pool.create") return undo_pool_in_turn(me, undo);
-        return undo_by_pool(me, undo);
-      },
-      [me](const step_interrupt& stop) {
-        if (auto child = me->all.find(std::string{stop.arg("pool")})) send(me->self, child, stop);
-      },
-      [](const resume& back) { back.run(); },
-  };
+  return make_actor_state<pools_actor>(self, with).messages();
 }
 
 saga_step copy_step(const std::string& pool, const std::string& volume, const std::string& from_pool,
