@@ -4,7 +4,9 @@
 #include "actors/access/join_attempts.hpp"
 #include "actors/access/trust_password.hpp"
 #include "actors/config/server_keys.hpp"
-#include "actors/messaging/commit.hpp"
+#include "actors/messaging/actor_state.hpp"
+#include "actors/messaging/fiber_requests.hpp"
+#include "actors/operations/helper_steps.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/security_event.hpp"
 #include "actors/records/versioned_ids.hpp"
@@ -12,17 +14,13 @@
 #include "messages/json.hpp"
 #include "messages/json_text.hpp"
 #include "messages/time.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/uuid.hpp"
 
 #include <caf/event_based_actor.hpp>
 #include <nlohmann/json.hpp>
 
 namespace troupe {
-
-struct token_expired { // INTERNAL
-  std::string operation;
-};
-
 namespace {
 
 constexpr size_t tokens_max = 1000;
@@ -35,41 +33,7 @@ struct token {
   config_map project_ids; // by the names that they had when it was issued
 };
 
-struct trust_data {
-  services& with;
-  caf::event_based_actor* self;
-  join_attempts attempts;
-  std::map<std::string, token> tokens; // by the hash of their secret, which is kept nowhere
-  size_t checks = 0;
-};
-using trust_ptr = std::shared_ptr<trust_data>;
-using record_promise = sure_promise;
-
 std::string hash_of(const std::string& secret) { return etag_of(secret); }
-
-void record_event(const trust_ptr& me, message<schema::Event> event) {
-  batch told;
-  told.events.push_back(std::move(event));
-  propose_quietly(me->self, me->with, told);
-}
-
-void begin(
-    const trust_ptr& me, const change_certificate& request, record_promise promise,
-    std::function<void(bool done)> then = [](bool) {}) {
-  auto plan = plan_certificate(me->with.db.read(), request);
-  if (!plan) {
-    then(false);
-    promise.deliver(plan.error());
-    return;
-  }
-  auto begun = [promise, then](const outcome<operation_record>& record) {
-    then(record.has_value());
-    answer(promise, record);
-  };
-  ask<operation_record>(me->self, me->with.find(role::operations), begin_saga{*plan}, begun);
-}
-
-// ---- tokens
 
 message<schema::CertificatePut> asked_for(const message<schema::CertificatesPost>& request) {
   return request.read([](schema::CertificatesPost::Reader post) {
@@ -99,20 +63,12 @@ std::string token_metadata(const issue_token& request, int64_t expires_at) {
   return dump_json(json);
 }
 
-outcome<void> check_token(const trust_ptr& me, const issue_token& request) {
-  if (me->tokens.size() >= tokens_max) return fail(fault::too_large, "There are 1000 tokens already; revoke some");
-  return asked_for(request.request).read([&](auto put) -> outcome<void> {
-    if (put.getName().size() == 0) return fail(fault::invalid, "A token needs the client's name");
-    return check_certificate(me->with.db.read(), put);
-  });
-}
-
-begin_live token_operation(const trust_ptr& me, const issue_token& request, int64_t expires_at) {
+begin_live token_operation(caf::event_based_actor* owner, const issue_token& request, int64_t expires_at) {
   auto head = std::make_shared<header>(*request.head);
   head->project.clear();
   begin_live live;
   live.type = schema::Operation::Class::TOKEN;
-  live.owner = handle_of(me->self);
+  live.owner = handle_of(owner);
   live.kind = "certificate.token";
   live.description = "Executing operation";
   live.entity = "token//" + request.request.read([](auto post) { return text(post.getName()); });
@@ -121,126 +77,136 @@ begin_live token_operation(const trust_ptr& me, const issue_token& request, int6
   return live;
 }
 
-answers<issued_token> issue(const trust_ptr& me, const issue_token& request) {
-  if (auto good = check_token(me, request); !good) return good.error();
-  auto expires_at =
-      token_expiry(me->with.db.read(), request.request.read([](auto post) { return text(post.getExpiry()); }));
-  if (!expires_at) return expires_at.error();
-  auto promise = promise_of(me->self);
-  auto secret = random_hex(secret_bytes);
-  auto begun = [me, promise, secret, request, expires = *expires_at](const outcome<operation_record>& record) {
-    if (!record) return promise.deliver(record.error());
-    auto id = id_of(*record);
-    auto makes = asked_for(request.request);
-    me->tokens.insert_or_assign(hash_of(secret), token{id, makes, project_ids_of(me->with.db.read(), makes)});
-    if (expires) send_later(me->self, std::chrono::nanoseconds{time_of_seconds(expires) - now_ns()}, token_expired{id});
-    promise.deliver(issued_token{*record, secret});
-  };
-  ask<operation_record>(me->self, me->with.find(role::operations), token_operation(me, request, *expires_at), begun);
-  return promise;
-}
-
-void forget_token(const trust_ptr& me, const std::string& operation) {
-  std::erase_if(me->tokens, [&](auto& each) { return each.second.operation == operation; });
-}
-
-void expire(const trust_ptr& me, const std::string& operation) {
-  forget_token(me, operation);
-  send(me->self, me->with.find(role::operations),
-       finish_live{operation, false, {fault::timed_out, "The token has expired"}, {}});
-}
-
-// ---- joining
-
 change_certificate creation(const join_by_secret& request, const message<schema::CertificatePut>& makes) {
   auto certificate = request.body.read([](auto put) { return text(put.getCertificate()); });
   auto body = changed(makes, [&](schema::CertificatePut::Builder put) { put.setCertificate(certificate); });
   return {change_certificate::verb::create, request.head, {}, {}, body, {}};
 }
 
-/// A token is taken out before it is used: two at the same time must not both get in.
-void redeem_token(const trust_ptr& me, const join_by_secret& request, const std::string& hash, record_promise promise) {
-  auto used = std::move(me->tokens.extract(hash).mapped());
-  begin(me, creation(request, used.makes), promise, [me, hash, used](bool done) {
-    if (!done) return void(me->tokens.insert_or_assign(hash, used));
-    send(me->self, me->with.find(role::operations), finish_live{used.operation, true, {}, {}});
-    log().info("A token was used: {}", used.operation);
-  });
-}
+class certificates_actor {
+public:
+  certificates_actor(caf::event_based_actor* self, services& with) : self_{self}, with_{with}, fibers_{self} {}
 
-error refuse(const trust_ptr& me, const header& head) {
-  me->attempts.was_wrong(head.who.address, me->self->clock().now());
-  record_event(
-      me, security_event(head, "join-refused", schema::Event::Level::WARNING, "A wrong password or token was given"));
-  return {fault::forbidden, "not authorized"};
-}
-
-outcome<void> check_may_try(const trust_ptr& me, const header& head) {
-  if (me->attempts.may_try(head.who.address, me->self->clock().now())) return {};
-  return fail(fault::busy, "Too many wrong passwords or tokens came from your address; try again in a minute");
-}
-
-void check_password(const trust_ptr& me, const check_trust_password& request,
-                    const std::function<void(const outcome<void>&)>& then) {
-  if (auto may = check_may_try(me, *request.head); !may) return then(may);
-  if (me->checks >= checks_max) return then(fail(fault::busy, "Too many password checks are in progress; try again"));
-  ++me->checks;
-  auto stored = server_text(me->with.db.read(), "core.trust_password");
-  on_blocking_thread(
-      me->self, me->with,
-      [stored, given = request.password]() -> outcome<bool> { return password_matches(given, stored); },
-      [me, head = request.head, then](const outcome<bool>& good) {
-        --me->checks;
-        if (good && !*good) return then(tl::unexpected{refuse(me, *head)});
-        then(good.map([](bool) {}));
-      });
-}
-
-answers<operation_record> join(const trust_ptr& me, const join_by_secret& request) {
-  if (request.secret == listed_secret)
-    return error{fault::forbidden, "This token comes from list-tokens and has no secret. A token is shown only once; "
-                                   "create a new one with \"config trust add\""};
-  if (auto hash = hash_of(request.secret); me->tokens.contains(hash)) {
-    for (const auto& [name, id] : me->tokens.at(hash).project_ids)
-      if (!id.empty() && id != id_of_record(me->with.db.read(), {table::projects, name}).id)
-        return error{fault::forbidden, "The token's project \"" + name + "\" was deleted or renamed"};
-    auto promise = promise_of(me->self);
-    redeem_token(me, request, hash, promise);
-    return promise;
+  handlers messages() {
+    return handlers{
+        [this](const change_certificate& request) {
+          return fibers_.reply_with([this, request] { return begin_change(request); });
+        },
+        [this](const join_by_secret& request) { return fibers_.reply_with([this, request] { return join(request); }); },
+        [this](const check_trust_password& request) {
+          return fibers_.reply_with([this, request] { return check_password(*request.head, request.password); });
+        },
+        [this](const issue_token& request) { return fibers_.reply_with([this, request] { return issue(request); }); },
+        [this](const operation_ended& ended) { forget_token(ended.id()); },
+        [](const resume& continuation) { continuation.run(); },
+    };
   }
-  // A password gives what is asked for. Who asks for no type of trust, as a browser, gets in by a token alone.
-  if (request.body.read([](auto put) { return put.getType().size() == 0; })) {
-    auto may = check_may_try(me, *request.head);
-    return may ? refuse(me, *request.head) : may.error();
+
+private:
+  outcome<operation_record> begin_change(const change_certificate& request) {
+    const auto plan = TRY(plan_certificate(with_.db.read(), request));
+    return begin_operation(self_, with_, plan);
   }
-  auto promise = promise_of(me->self);
-  check_password(me, {request.head, request.secret}, [me, request, promise](const outcome<void>& good) {
-    good ? begin(me, creation(request, request.body), promise) : promise.deliver(good.error());
-  });
-  return promise;
-}
+
+  // ---- tokens
+
+  outcome<issued_token> issue(const issue_token& request) {
+    if (tokens_.size() >= tokens_max) return fail(fault::too_large, "There are 1000 tokens already; revoke some");
+    const auto certificate = asked_for(request.request);
+    if (certificate.view()->getName().size() == 0) return fail(fault::invalid, "A token needs the client's name");
+    TRY(check_certificate(with_.db.read(), *certificate.view()));
+    const auto expires_at = TRY(token_expiry(with_.db.read(), text(request.request.view()->getExpiry())));
+    const auto record = TRY(await_reply<operation_record>(self_, with_.find(role::operations),
+                                                          token_operation(self_, request, expires_at)));
+
+    const auto operation = id_of(record);
+    const auto secret = random_hex(secret_bytes);
+    tokens_.insert_or_assign(hash_of(secret),
+                             token{operation, certificate, project_ids_of(with_.db.read(), certificate)});
+    if (expires_at != 0)
+      fibers_.start_after(std::chrono::nanoseconds{time_of_seconds(expires_at) - now_ns()},
+                          [this, operation] { expire(operation); });
+    return issued_token{record, secret};
+  }
+
+  void forget_token(const std::string& operation) {
+    std::erase_if(tokens_, [&](const auto& entry) { return entry.second.operation == operation; });
+  }
+
+  void expire(const std::string& operation) {
+    forget_token(operation);
+    send(self_, with_.find(role::operations), finish_live{operation, fail(fault::timed_out, "The token has expired")});
+  }
+
+  // ---- joining
+
+  outcome<operation_record> join(const join_by_secret& request) {
+    if (request.secret == listed_secret)
+      return fail(fault::forbidden, "This token comes from list-tokens and has no secret. A token is shown only once; "
+                                    "create a new one with \"config trust add\"");
+    if (const auto hash = hash_of(request.secret); tokens_.contains(hash)) return redeem_token(request, hash);
+    // A password grants the requested type of trust. A client that requests none, as a browser, needs a token.
+    if (request.body.view()->getType().size() == 0) {
+      TRY(check_may_try(*request.head));
+      return refuse(*request.head);
+    }
+    TRY(check_password(*request.head, request.secret));
+    return begin_change(creation(request, request.body));
+  }
+
+  outcome<operation_record> redeem_token(const join_by_secret& request, const std::string& hash) {
+    for (const auto& [name, id] : tokens_.at(hash).project_ids)
+      if (!id.empty() && id != id_of_record(with_.db.read(), {table::projects, name}).id)
+        return fail(fault::forbidden, "The token's project \"" + name + "\" was deleted or renamed");
+
+    auto used = tokens_.extract(hash); // so that a second client cannot use it during the wait
+    auto begun = begin_change(creation(request, used.mapped().makes));
+    if (!begun) {
+      tokens_.insert(std::move(used));
+      return begun;
+    }
+    send(self_, with_.find(role::operations), finish_live{used.mapped().operation, outcome<void>{}});
+    log().info("A token was used: {}", used.mapped().operation);
+    return begun;
+  }
+
+  outcome<void> check_password(const header& head, const std::string& password) {
+    TRY(check_may_try(head));
+    if (running_checks_ >= checks_max) return fail(fault::busy, "Too many password checks are in progress; try again");
+    const auto stored = server_text(with_.db.read(), "core.trust_password");
+    ++running_checks_;
+    const auto matches =
+        run_blocking(with_.blocking, [&]() -> outcome<bool> { return password_matches(password, stored); });
+    --running_checks_;
+    if (!TRY(matches)) return refuse(head);
+    return {};
+  }
+
+  outcome<void> check_may_try(const header& head) {
+    if (attempts_.may_try(head.who.address, self_->clock().now())) return {};
+    return fail(fault::busy, "Too many wrong passwords or tokens came from your address; try again in a minute");
+  }
+
+  tl::unexpected<error> refuse(const header& head) {
+    attempts_.was_wrong(head.who.address, self_->clock().now());
+    const auto event =
+        security_event(head, "join-refused", schema::Event::Level::WARNING, "A wrong password or token was given");
+    propose_quietly(self_, with_, {.events = {event}});
+    return fail(fault::forbidden, "not authorized");
+  }
+
+  caf::event_based_actor* const self_;
+  services& with_;
+  join_attempts attempts_;
+  std::map<std::string, token> tokens_; // by the hash of their secret, which is kept nowhere
+  size_t running_checks_ = 0;
+  actor_fibers fibers_;
+};
 
 } // namespace
 
 caf::behavior certificates(caf::event_based_actor* self, services& with) {
-  auto me = std::make_shared<trust_data>(trust_data{with, self, {}, {}});
-  return handlers{
-      [](const resume& work) { work.run(); },
-      [me](const change_certificate& request) -> answers<operation_record> {
-        auto promise = promise_of(me->self);
-        begin(me, request, promise);
-        return promise;
-      },
-      [me](const join_by_secret& request) { return join(me, request); },
-      [me](const check_trust_password& request) -> sure_promise {
-        auto promise = promise_of(me->self);
-        check_password(me, request, [promise](const outcome<void>& good) { answer(promise, good); });
-        return promise;
-      },
-      [me](const issue_token& request) { return issue(me, request); },
-      [me](const operation_ended& last) { forget_token(me, last.id()); },
-      [me](const token_expired& old) { expire(me, old.operation); },
-  };
+  return make_actor_state<certificates_actor>(self, with).messages();
 }
 
 } // namespace troupe

@@ -3,25 +3,18 @@
 #include "actors/archives/repository_step.hpp"
 
 #include "actors/archives/hook_step.hpp"
-#include "actors/messaging/project_threads.hpp"
+#include "actors/messaging/actor_state.hpp"
+#include "actors/operations/cancellable_work.hpp"
 #include "actors/operations/operations.hpp"
 #include "actors/records/backup_locations.hpp"
 #include "actors/storage/backup_files.hpp"
 #include "backends/download_stream.hpp"
-#include "runtime/keyed_work.hpp"
 
 #include <algorithm>
 #include <caf/event_based_actor.hpp>
 
 namespace troupe {
 namespace {
-
-struct archives_data {
-  services& with;
-  caf::event_based_actor* self;
-  std::map<std::string, std::shared_ptr<cancel_token>> working; // operation -> ends the work on its archive
-};
-using archives_ptr = std::shared_ptr<archives_data>;
 
 outcome<step_done> forget(const services& with, const step_act& act, const progress_sink&, const cancel_token&) {
   return forget_backup(with, act.step()).map([&] {
@@ -52,56 +45,52 @@ progress_sink report_to(const services& with, const std::string& operation, cons
   };
 }
 
-void perform(const archives_ptr& me, const step_act& act, step_promise promise) {
-  auto row = std::find_if(std::begin(acts), std::end(acts), [&](auto& each) { return each.kind == act.kind(); });
-  if (row == std::end(acts)) return promise.deliver(error{fault::internal, "Unknown archive step: " + act.kind()});
-  auto stop = me->working[act.operation()] = std::make_shared<cancel_token>();
-  auto work = [&with = me->with, act, row, stop, sink = report_to(me->with, act.operation(), *row)] {
-    return row->act(with, act, sink, *stop);
-  };
-  auto ended = [me, promise, operation = act.operation()](const outcome<step_done>& done) {
-    me->working.erase(operation);
-    answer(promise, done);
-  };
-  if (!input_of<download_stream>(act))
-    return on_thread_for(act.head->project, *me->with.long_work, me->self, work, ended);
-  if (!me->with.exports->submit(keyed_work{act.head->project, reporting_to(me->self, work, ended)}))
-    ended(fail(fault::busy, "Too many exports of this project are waiting; try again later"));
+outcome<void> undo_archive_step(services& with, const step_undo& undo) {
+  if (undo.kind() == "backup.hook")
+    return run_blocking(*with.long_work, [&]() -> outcome<void> {
+      undo_backup_hook(with, undo);
+      return {};
+    });
+  if (!undo.kind().ends_with(".pack")) return {};
+  return run_blocking(with.blocking, [&] { return forget_backup(with, undo.step()); });
 }
 
-void take_back(const archives_ptr& me, const step_undo& undo, const undo_promise& promise) {
-  auto step = undo.step();
-  if (step.kind == "backup.hook")
-    return on_thread_of(
-        *me->with.long_work, me->self,
-        [&with = me->with, undo] { return undo_backup_hook(with, undo), outcome<void>{}; },
-        [promise](const outcome<void>& done) { answer(promise, done); });
-  if (!step.kind.ends_with(".pack")) return promise.deliver();
-  on_blocking_thread(
-      me->self, me->with, [&with = me->with, step] { return forget_backup(with, step); },
-      [promise](const outcome<void>& done) { answer(promise, done); });
-}
+class archives_actor {
+public:
+  archives_actor(caf::event_based_actor* self, services& with) : with_{with}, fibers_{self} {}
+
+  handlers messages() {
+    return handlers{
+        [this](const step_act& act) {
+          return fibers_.reply_in_turn(with_, act, [this, act] { return run_step(act); });
+        },
+        [this](const step_undo& undo) {
+          return fibers_.reply_in_turn(with_, undo, [&with = with_, undo] { return undo_archive_step(with, undo); });
+        },
+        [this](const step_interrupt& step) { work_.cancel(step.operation()); },
+        [](const resume& continuation) { continuation.run(); },
+    };
+  }
+
+private:
+  outcome<step_done> run_step(const step_act& act) {
+    const auto* row = std::ranges::find(acts, act.kind(), &archive_act::kind);
+    if (row == std::end(acts)) return fail(fault::internal, "Unknown archive step: " + act.kind());
+    const auto work = [&with = with_, act, row, progress = report_to(with_, act.operation(), *row)](
+                          const cancel_token& stop) { return row->act(with, act, progress, stop); };
+    auto& threads = input_of<download_stream>(act) ? *with_.exports : *with_.long_work;
+    return work_.run(act.operation(), act.head->project, threads, work);
+  }
+
+  services& with_;
+  cancellable_work work_;
+  actor_fibers fibers_;
+};
 
 } // namespace
 
 caf::behavior archives(caf::event_based_actor* self, services& with) {
-  auto me = std::make_shared<archives_data>(archives_data{with, self, {}});
-  self->attach_functor([me] { // the daemon's stop waits for the blocking threads
-    for (auto& [operation, stop] : me->working) stop->cancel();
-  });
-  handlers steps{
-      [me](const step_act& act) {
-        return in_turn(me->self, me->with, act, [me, act](const auto& promise) { perform(me, act, promise); });
-      },
-      [me](const step_undo& undo) {
-        return in_turn(me->self, me->with, undo, [me, undo](const auto& promise) { take_back(me, undo, promise); });
-      },
-      [me](const step_interrupt& stop) {
-        if (auto at = me->working.find(stop.operation()); at != me->working.end()) at->second->cancel();
-      },
-      [](const resume& back) { back.run(); },
-  };
-  return std::move(steps).with(label_keeping(self, with));
+  return make_actor_state<archives_actor>(self, with).messages().with(label_keeping(self, with));
 }
 
 } // namespace troupe

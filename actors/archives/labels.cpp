@@ -1,6 +1,8 @@
 #include "actors/archives/labels.hpp"
+#include "actors/messaging/actor_state.hpp"
 #include "actors/messaging/pool_drivers.hpp"
 #include "actors/messaging/readiness.hpp"
+#include "actors/messaging/serial_task.hpp"
 #include "actors/records/mention_index.hpp"
 #include "actors/records/project_homes.hpp"
 #include "actors/records/records.hpp"
@@ -23,22 +25,6 @@ constexpr size_t portion_labels = 64;
 constexpr std::chrono::milliseconds portion_pause{250};
 
 using keys = std::set<record_key>;
-
-struct labels_data {
-  services& with;
-  caf::event_based_actor* self;
-  keys due, failed = {};
-  std::string told = {}; // why
-  bool writing = false;
-  keys backlog = {};          // the users of changed profiles, networks and projects
-  record_key last_taken = {}; // from the backlog; further changes must not starve its end
-  bool pausing = false;
-};
-using labels_ptr = std::shared_ptr<labels_data>;
-
-struct look_at_all {};      // INTERNAL
-struct try_failed_again {}; // INTERNAL
-struct end_pause {};        // INTERNAL
 
 void add_all(keys& out, const snapshot& records, table where, const std::string& beginning = "") {
   records.scan(where, beginning, [&](std::string_view key, std::string_view) {
@@ -136,42 +122,6 @@ void remove_stale(const services& with) {
   }
 }
 
-void note_failed(const labels_ptr& me, const writing_result& done) {
-  if (done.failed.empty()) return;
-  if (std::exchange(me->told, done.why) != done.why)
-    log().warn("The recovery labels of {} volumes are out of date: {}", done.failed.size(), done.why);
-  if (me->failed.empty()) send_later(me->self, again_after, try_failed_again{});
-  me->failed.insert(done.failed.begin(), done.failed.end());
-}
-
-void take_portion(labels_data& me) {
-  if (me.pausing || me.backlog.empty()) return;
-  for (size_t taken = 0; taken < portion_labels && !me.backlog.empty(); ++taken) {
-    auto next = me.backlog.upper_bound(me.last_taken);
-    me.last_taken = me.backlog.extract(next == me.backlog.end() ? me.backlog.begin() : next).value();
-    me.due.insert(me.last_taken);
-  }
-  me.pausing = true;
-  send_later(me.self, portion_pause, end_pause{});
-}
-
-void write_due(const labels_ptr& me) {
-  if (!me->writing) take_portion(*me);
-  if (me->writing || me->due.empty()) return;
-  me->writing = true;
-  on_blocking_thread(
-      me->self, me->with,
-      [&with = me->with, due = std::exchange(me->due, {})]() -> outcome<writing_result> {
-        return write_labels(with, due);
-      },
-      [me](const outcome<writing_result>& done) {
-        me->writing = false;
-        if (done) note_failed(me, *done);
-        if (done) me->backlog.insert(done->users.begin(), done->users.end());
-        write_due(me);
-      });
-}
-
 // A pool that is still opening would not learn the names of its snapshots.
 bool have_pools_opened(const services& with) {
   return std::ranges::all_of(keys_of(with.db.read(), table::pools), [&](const std::string& name) {
@@ -179,44 +129,86 @@ bool have_pools_opened(const services& with) {
   });
 }
 
-void bring_up_to_date(const labels_ptr& me) {
-  auto records = me->with.db.read();
-  for (auto where :
-       {table::pools, table::instances, table::snapshots, table::custom_volumes, table::volume_snapshots, table::trash})
-    add_all(me->due, records, where);
-  write_due(me);
-  on_blocking_thread(
-      me->self, me->with,
-      [&with = me->with]() -> outcome<void> {
-        remove_stale(with);
-        return {};
-      },
-      [](const outcome<void>&) {});
-}
+class label_keeper {
+public:
+  label_keeper(caf::event_based_actor* self, services& with)
+      : with_{with}, writes_{self, [this] { write_due(); }},
+        backlog_portions_{self, [this] { work_off_backlog(); }}, fibers_{self} {
+    fibers_.start_after(first_look_after, [this] { check_all(); });
+  }
+
+  void update(const keys& changed) {
+    due_.insert(changed.begin(), changed.end());
+    writes_.request();
+  }
+
+private:
+  void check_all() {
+    with_.ready->wait_until([this] { return have_pools_opened(with_); });
+    for (const auto where : {table::pools, table::instances, table::snapshots, table::custom_volumes,
+                             table::volume_snapshots, table::trash})
+      add_all(due_, with_.db.read(), where);
+    writes_.request();
+    const auto removed = run_blocking(with_.blocking, [&with = with_]() -> outcome<void> {
+      remove_stale(with);
+      return {};
+    });
+    if (!removed) log().warn("The recovery labels of deleted volumes stay: {}", removed.error().message);
+  }
+
+  void write_due() {
+    if (due_.empty()) return;
+    const auto due = std::exchange(due_, {});
+    const auto written = run_blocking(
+        with_.blocking, [&with = with_, &due]() -> outcome<writing_result> { return write_labels(with, due); });
+    if (!written) return retry_later(due, written.error().message);
+    retry_later(written->failed, written->why);
+    backlog_.insert(written->users.begin(), written->users.end());
+    if (!backlog_.empty()) backlog_portions_.request();
+  }
+
+  void retry_later(const keys& failed, const std::string& cause) {
+    if (failed.empty()) return;
+    if (std::exchange(logged_cause_, cause) != cause)
+      log().warn("The recovery labels of {} volumes are out of date: {}", failed.size(), cause);
+    if (failed_.empty()) fibers_.start_after(again_after, [this] { update(std::exchange(failed_, {})); });
+    failed_.insert(failed.begin(), failed.end());
+  }
+
+  void work_off_backlog() {
+    while (!backlog_.empty()) {
+      const auto next_portion_at = std::chrono::steady_clock::now() + portion_pause;
+      update(take_portion());
+      writes_.wait_for_requested();
+      if (const auto rest = next_portion_at - std::chrono::steady_clock::now(); rest.count() > 0) pause_for(rest);
+    }
+  }
+
+  // It continues where the last portion has ended, so that further changes do not starve the end of the backlog.
+  keys take_portion() {
+    keys portion;
+    while (portion.size() < portion_labels && !backlog_.empty()) {
+      const auto next = backlog_.upper_bound(last_taken_);
+      last_taken_ = backlog_.extract(next == backlog_.end() ? backlog_.begin() : next).value();
+      portion.insert(last_taken_);
+    }
+    return portion;
+  }
+
+  services& with_;
+  keys due_, failed_;
+  keys backlog_; // the users of changed profiles, networks and projects
+  record_key last_taken_ = {};
+  std::string logged_cause_;
+  serial_task writes_, backlog_portions_;
+  actor_fibers fibers_;
+};
 
 } // namespace
 
 handlers label_keeping(caf::event_based_actor* self, services& with) {
-  auto me = std::make_shared<labels_data>(labels_data{with, self, {}});
-  send_later(self, first_look_after, look_at_all{});
-  return handlers{
-      [me](const records_changed& news) {
-        me->due.insert(news.which.begin(), news.which.end());
-        write_due(me);
-      },
-      [me](look_at_all) {
-        when_ready(
-            me->self, me->with, [me] { return have_pools_opened(me->with); }, [me] { bring_up_to_date(me); });
-      },
-      [me](end_pause) {
-        me->pausing = false;
-        write_due(me);
-      },
-      [me](try_failed_again) {
-        me->due.merge(std::exchange(me->failed, {}));
-        write_due(me);
-      },
-  };
+  auto& keeper = make_actor_state<label_keeper>(self, with);
+  return handlers{[&keeper](const records_changed& notice) { keeper.update(notice.which); }};
 }
 
 } // namespace troupe

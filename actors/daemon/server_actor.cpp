@@ -7,8 +7,11 @@
 #include "actors/config/oidc_settings.hpp"
 #include "actors/config/server_keys.hpp"
 #include "actors/events/loki_keys.hpp"
+#include "actors/messaging/actor_fibers.hpp"
+#include "actors/messaging/actor_state.hpp"
 #include "actors/messaging/ask.hpp"
 #include "actors/networks/networks.hpp"
+#include "actors/operations/helper_steps.hpp"
 #include "actors/records/members.hpp"
 #include "actors/storage/server_files.hpp"
 #include "messages/try.hpp"
@@ -114,52 +117,38 @@ std::string new_password(const change_server_config& request) {
   return given == "true" ? std::string{} : std::string{given};
 }
 
-using record_promise = sure_promise;
-
-void begin(caf::event_based_actor* self, services& with, const change_server_config& request, record_promise promise) {
-  auto plan = plan_config(with, request);
-  if (!plan) {
-    promise.deliver(plan.error());
-    return;
+outcome<operation_record> begin_config_change(caf::event_based_actor* self, services& with,
+                                              change_server_config request) {
+  const auto password = new_password(request);
+  TRY(check_value(*find_server_key(password_key), password_key, password));
+  if (!password.empty()) {
+    auto hash = TRY(run_blocking(with.blocking, [&] { return hash_password(password); }));
+    request.config.insert_or_assign(std::string{password_key}, std::move(hash));
   }
-  ask_for(promise, self, with.find(role::operations), begin_saga{*plan});
+  const auto plan = TRY(plan_config(with, request));
+  return begin_operation(self, with, plan);
 }
 
 } // namespace
 
 caf::behavior server(caf::event_based_actor* self, services& with) {
+  auto& fibers = make_actor_state<actor_fibers>(self);
   return handlers{
-      [](const resume& work) { work.run(); },
-      [self, &with](const step_act& act) {
-        return in_turn(self, with, act, [self, &with, act](const step_promise& promise) {
-          auto work = [&with, act] { return do_files_step(with, act.operation(), act.step()); };
-          on_blocking_thread(self, with, work, [promise](const auto& done) { answer_step(promise, done); });
+      [self, &with, &fibers](const change_server_config& request) {
+        return fibers.reply_with([self, &with, request] { return begin_config_change(self, with, request); });
+      },
+      [&with, &fibers](const step_act& act) {
+        return fibers.reply_in_turn(with, act, [&with, act] {
+          return as_step_reply(
+              run_blocking(with.blocking, [&] { return do_files_step(with, act.operation(), act.step()); }));
         });
       },
-      [self, &with](const step_undo& undo) {
-        return in_turn(self, with, undo, [self, &with, undo](const undo_promise& promise) {
-          auto work = [&with, undo] { return undo_files_step(with, undo.operation(), undo.step()); };
-          on_blocking_thread(self, with, work, [promise](const auto& done) { answer(promise, done); });
+      [&with, &fibers](const step_undo& undo) {
+        return fibers.reply_in_turn(with, undo, [&with, undo] {
+          return run_blocking(with.blocking, [&] { return undo_files_step(with, undo.operation(), undo.step()); });
         });
       },
-      [self, &with](const change_server_config& request) -> answers<operation_record> {
-        auto password = new_password(request);
-        if (auto good = check_value(*find_server_key(password_key), password_key, password); !good) return good.error();
-        auto promise = promise_of(self);
-        if (password.empty()) {
-          begin(self, with, request, promise);
-          return promise;
-        }
-        on_blocking_thread(
-            self, with, [password] { return hash_password(password); },
-            [self, &with, request, promise](const outcome<std::string>& hash) mutable {
-              if (!hash) return void(promise.deliver(hash.error()));
-              auto hashed = request;
-              hashed.config.insert_or_assign(std::string{password_key}, *hash);
-              begin(self, with, hashed, promise);
-            });
-        return promise;
-      },
+      [](const resume& continuation) { continuation.run(); },
   };
 }
 

@@ -2,6 +2,7 @@
 
 #include "actors/events/durable_scope.hpp"
 #include "actors/events/shared_subscriptions.hpp"
+#include "actors/messaging/fiber_requests.hpp"
 #include "actors/records/names.hpp"
 #include "messages/try.hpp"
 
@@ -203,8 +204,7 @@ std::optional<durable_facts> as_seen_by(const header& head, std::optional<durabl
 // A deletion that lacks a quorum is repeated at the next change of the standing.
 void remove_orphans(const event_log_data& log) {
   for (const auto& one : show_durables(log))
-    if (is_orphan(log.with.db.read(), one))
-      ask<void>(log.self, handle_of(log.self), delete_durable{one.name}, [](const outcome<void>&) {});
+    if (is_orphan(log.with.db.read(), one)) request_and_ignore(log.self, handle_of(log.self), delete_durable{one.name});
 }
 
 } // namespace troupe

@@ -28,14 +28,6 @@ void change_signal::note_change() {
   for (auto& then : due) then();
 }
 
-void when_ready(caf::event_based_actor* self, const services& with, const std::function<bool()>& is_ready,
-                const std::function<void()>& then) {
-  auto seen = with.ready->version();
-  if (is_ready()) return then();
-  resume again{[self, &with, is_ready, then] { when_ready(self, with, is_ready, then); }};
-  with.ready->after_change(seen, [back = handle_of(self), again] { post(back, again); });
-}
-
 bool change_signal::wait_until(const std::function<bool()>& is_ready, std::optional<std::chrono::nanoseconds> timeout) {
   auto is_late = timeout ? fiber::current()->alarm(*timeout) : std::make_shared<const bool>();
   std::optional<uint64_t> awaited;

@@ -36,8 +36,4 @@ public:
   change_signal unblocked; // a change of readiness, or a released pin: a refused request may succeed now
 };
 
-/// Runs `then` in the actor as soon as `is_ready`, which is checked now and after each change of readiness.
-void when_ready(caf::event_based_actor* self, const services& with, const std::function<bool()>& is_ready,
-                const std::function<void()>& then);
-
 } // namespace troupe

@@ -146,12 +146,6 @@ void on_blocking_thread(caf::event_based_actor* self, services& with, Work work,
   on_thread_of(with.blocking, self, std::move(work), std::move(then));
 }
 
-/// The same for short work that must not wait behind any other.
-template <class Work, class Then>
-void on_urgent_thread(caf::event_based_actor* self, services& with, Work work, Then then) {
-  on_thread_of(*with.urgent, self, std::move(work), std::move(then));
-}
-
 /// Performs a step when its operation's turn comes: perform(promise), whose answer ends the turn.
 template <class Step, class Perform, class Promise = reply_promise<typename Step::reply_type>>
 Promise in_turn(caf::event_based_actor* self, services& with, const Step& step, Perform perform) {

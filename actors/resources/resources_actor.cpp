@@ -1,24 +1,32 @@
+#include "actors/messaging/actor_fibers.hpp"
+#include "actors/messaging/actor_state.hpp"
+#include "actors/operations/helper_steps.hpp"
 #include "actors/resources/hooks.hpp"
+#include "messages/try.hpp"
 
 #include <caf/event_based_actor.hpp>
 
 namespace troupe {
+namespace {
+
+outcome<operation_record> begin_resource_change(caf::event_based_actor* self, services& with,
+                                                const change_resource& request) {
+  const auto make_plan = [&] { return plan_resource(with, request); };
+  // The other kinds do not wait for a free thread: revoking a permission must work while storage hangs.
+  const bool blocks = hooks_of(*find_resource_kind(view(request->getType()))).blocks;
+  const auto plan = TRY(blocks ? run_blocking(with.blocking, make_plan) : make_plan());
+  return begin_operation(self, with, plan);
+}
+
+} // namespace
 
 caf::behavior resources(caf::event_based_actor* self, services& with) {
+  auto& fibers = make_actor_state<actor_fibers>(self);
   return handlers{
-      [self, &with](const change_resource& request) {
-        operation_promise promise = promise_of(self);
-        auto plan = [&with, request] { return plan_resource(with, request); };
-        auto begin = [self, &with, promise](const outcome<std::shared_ptr<saga>>& planned) {
-          if (!planned) return promise.deliver(planned.error());
-          ask_for(promise, self, with.find(role::operations), begin_saga{*planned});
-        };
-        // The other kinds do not wait for a free thread: revoking a permission must work while storage hangs.
-        bool blocks = hooks_of(*find_resource_kind(view(request->getType()))).blocks;
-        blocks ? on_blocking_thread(self, with, plan, begin) : begin(plan());
-        return promise;
+      [self, &with, &fibers](const change_resource& request) {
+        return fibers.reply_with([self, &with, request] { return begin_resource_change(self, with, request); });
       },
-      [](const resume& back) { back.run(); },
+      [](const resume& continuation) { continuation.run(); },
   };
 }
 

@@ -1,7 +1,9 @@
 #include "actors/usage/usage.hpp"
 
 #include "actors/config/server_keys.hpp"
-#include "actors/messaging/commit.hpp"
+#include "actors/messaging/actor_state.hpp"
+#include "actors/messaging/fiber_requests.hpp"
+#include "actors/messaging/serial_task.hpp"
 #include "actors/messaging/warnings.hpp"
 #include "actors/usage/usage_sampler.hpp"
 #include "messages/try.hpp"
@@ -14,61 +16,6 @@ namespace troupe {
 namespace {
 
 constexpr warning_kind usage_not_stored{"Usage history cannot be stored", schema::Warning::Severity::LOW};
-
-struct usage_data {
-  usage_data(caf::event_based_actor* actor, services& known)
-      : self{actor}, with{known}, store{known.dir.path + "/usage"} {}
-
-  caf::event_based_actor* self;
-  services& with;
-  usage_store store;
-  usage_sampler sampler;
-  batch unconfirmed;
-  uint64_t alarm = 0; // an older one is out of date
-  bool is_sampling = false, has_failed = false;
-};
-using usage_ptr = std::shared_ptr<usage_data>;
-
-// A commit without an answer may have happened. The next sample finds that out, so nothing counts twice.
-void store_totals(const usage_ptr& me) {
-  auto records = me->with.db.read();
-  auto is_untouched = [&](const auto& one) { return records.get(one.where, one.key) == one.value; };
-  if (!std::ranges::all_of(me->unconfirmed.conditions, is_untouched)) me->unconfirmed = {};
-  if (me->unconfirmed.writes.empty())
-    me->unconfirmed = add_usage_totals(records, std::exchange(me->sampler.unstored, {}));
-  me->is_sampling = !me->unconfirmed.writes.empty();
-  if (!me->is_sampling) return;
-  commit(me->self, me->with, me->unconfirmed, [me](const outcome<void>& done) {
-    me->is_sampling = false;
-    if (done) me->unconfirmed = {};
-    if (!done) log().warn("The usage totals of projects are stored later: {}", done.error().message);
-  });
-}
-
-void take_usage_sample(const usage_ptr& me) {
-  if (std::exchange(me->is_sampling, true)) return;
-  on_blocking_thread(
-      me->self, me->with, [me] { return me->sampler.sample(me->with, me->store); },
-      [me](const outcome<void>& done) {
-        store_totals(me);
-        if (std::exchange(me->has_failed, !done) == !done) return;
-        done ? resolve_warning(me->with, usage_not_stored, "", "/1.0")
-             : raise_warning(me->with, usage_not_stored, "", "/1.0", done.error().message);
-      });
-}
-
-// Samples are taken at multiples of the interval, so that each lies in one step. The first only reads the counters.
-void schedule_usage_sample(const usage_ptr& me) {
-  auto alarm = ++me->alarm;
-  auto interval = server_number(me->with.db.read(), "metrics.history.interval") * second_ns;
-  if (interval == 0) return;
-  auto wait = interval - now_ns() % interval;
-  send_later(me->self, std::chrono::nanoseconds{wait < interval / 10 ? wait + interval : wait}, resume{[me, alarm] {
-               if (alarm != me->alarm) return;
-               take_usage_sample(me);
-               schedule_usage_sample(me);
-             }});
-}
 
 outcome<std::string> series_of(const snapshot& records, const read_usage& request) {
   if (!request.instance.empty()) {
@@ -93,13 +40,14 @@ void fill_usage_point(schema::UsageHistory::Point::Builder into, const usage_poi
   into.setDiskWritten(mean(usage_written));
 }
 
-outcome<message<schema::UsageHistory>> usage_history(usage_data& me, const read_usage& request) {
+outcome<message<schema::UsageHistory>> usage_history(const services& with, usage_store& store,
+                                                     const read_usage& request) {
   const auto* range =
       std::ranges::find(usage_ranges, request.range.empty() ? "hour" : request.range, &usage_range::name);
   if (range == std::end(usage_ranges)) return fail(fault::invalid, "\"range\" must be hour, day, week or year");
-  auto series = TRY(series_of(me.with.db.read(), request));
+  auto series = TRY(series_of(with.db.read(), request));
   auto now = now_seconds();
-  auto points = TRY(me.store.read(series, *range, now));
+  auto points = TRY(store.read(series, *range, now));
   return message<schema::UsageHistory>::make([&](schema::UsageHistory::Builder out) {
     out.setRange(std::string{range->name});
     out.setStep(range->step);
@@ -110,22 +58,75 @@ outcome<message<schema::UsageHistory>> usage_history(usage_data& me, const read_
   });
 }
 
+class usage_recorder {
+public:
+  usage_recorder(caf::event_based_actor* self, services& with)
+      : with_{with}, samples_{self, [this] { take_sample(); }}, timer_{self}, fibers_{self} {
+    schedule_sample();
+  }
+
+  handlers messages() {
+    return handlers{
+        [this](const read_usage& request) {
+          return fibers_.reply_with([&with = with_, store = store_, request] {
+            return run_blocking(with.blocking, [&] { return usage_history(with, *store, request); });
+          });
+        },
+        [this](const records_changed&) {
+          timer_.abandon();
+          schedule_sample();
+        },
+        [](const resume& continuation) { continuation.run(); },
+    };
+  }
+
+private:
+  // Samples are taken at multiples of the interval, so that each lies in one step. The first only reads the counters.
+  void schedule_sample() {
+    const auto interval = server_number(with_.db.read(), "metrics.history.interval") * second_ns;
+    if (interval == 0) return;
+    const auto wait = interval - now_ns() % interval;
+    timer_.start_after(std::chrono::nanoseconds{wait < interval / 10 ? wait + interval : wait}, [this] {
+      if (!samples_.is_running()) samples_.request();
+      schedule_sample();
+    });
+  }
+
+  void take_sample() {
+    const auto sampled = run_blocking(
+        with_.blocking, [&with = with_, sampler = sampler_, store = store_] { return sampler->sample(with, *store); });
+    if (sampled && has_failed_) resolve_warning(with_, usage_not_stored, "", "/1.0");
+    if (!sampled && !has_failed_) raise_warning(with_, usage_not_stored, "", "/1.0", sampled.error().message);
+    has_failed_ = !sampled;
+    store_totals();
+  }
+
+  // A commit without an answer may have happened. The next sample finds that out, so nothing counts twice.
+  void store_totals() {
+    const auto is_untouched = [this](const condition& was) {
+      return with_.db.read().get(was.where, was.key) == was.value;
+    };
+    if (unconfirmed_.writes.empty() || !std::ranges::all_of(unconfirmed_.conditions, is_untouched))
+      unconfirmed_ = add_usage_totals(with_.db.read(), std::exchange(sampler_->unstored, {}));
+    if (unconfirmed_.writes.empty()) return;
+    if (const auto stored = await_commit(fibers_.self, with_, unconfirmed_); !stored)
+      return log().warn("The usage totals of projects are stored later: {}", stored.error().message);
+    unconfirmed_ = {};
+  }
+
+  services& with_;
+  const std::shared_ptr<usage_store> store_ = std::make_shared<usage_store>(with_.dir.path + "/usage");
+  const std::shared_ptr<usage_sampler> sampler_ = std::make_shared<usage_sampler>();
+  batch unconfirmed_;
+  bool has_failed_ = false;
+  serial_task samples_;
+  actor_fibers timer_, fibers_;
+};
+
 } // namespace
 
 caf::behavior usage_actor(caf::event_based_actor* self, services& with) {
-  auto me = std::make_shared<usage_data>(self, with);
-  schedule_usage_sample(me);
-  return handlers{
-      [me](const read_usage& request) {
-        reply_promise<read_usage::reply_type> promise = promise_of(me->self);
-        on_blocking_thread(
-            me->self, me->with, [me, request] { return usage_history(*me, request); },
-            [promise](const outcome<read_usage::reply_type>& found) { answer(promise, found); });
-        return promise;
-      },
-      [me](const records_changed&) { schedule_usage_sample(me); },
-      [](const resume& back) { back.run(); },
-  };
+  return make_actor_state<usage_recorder>(self, with).messages();
 }
 
 } // namespace troupe
