@@ -6,6 +6,7 @@
 #include "runtime/base/text.hpp"
 #include "tests/sim/faults.hpp"
 #include "tests/sim/restic.hpp"
+#include "tests/sim/setup.hpp"
 
 #include <algorithm>
 #include <utility>
@@ -118,9 +119,17 @@ bool may_delete(const request_record& by, const logged_change& deletion, const c
   });
 }
 
+/// The instance was ephemeral at its stop, unless the request to keep it has succeeded.
+bool may_follow_stop(const logged_change& deletion, const request_log& requests) {
+  const auto name = deletion.resource.substr(deletion.resource.find(' ') + 1);
+  return name.starts_with(ephemeral_prefix) && std::ranges::none_of(requests, [&](const request_record& one) {
+           return one.told == told_as::succeeded && one.request.target == "/1.0/instances/" + name;
+         });
+}
+
 void check_deletions_were_asked(const change_log& events, const request_log& requests) {
   for (auto& one : events) {
-    if (!is_change(one, "-deleted")) continue;
+    if (!is_change(one, "-deleted") || may_follow_stop(one, requests)) continue;
     auto is_cause = [&](const request_record& by) { // the leader deletes a failed copy in its own name
       return (by.user() == one.user || by.verb == "copy") && may_delete(by, one, events, requests);
     };

@@ -61,23 +61,34 @@ public:
     require(other.empty(), "Two writers: " + plan.key + " starts on " + on_.name + " while it runs on " + other);
     require_write_of(tag, plan.root);
     write_as_guest(tag, *file);
-    auto pid = on_.start_process(plan.key, [tag, file, key = plan.key] {
+    auto monitor = on_.start_process(plan.key, [&on = on_, tag, file, key = plan.key] {
+      on.end_process(init_of(on, key));
       note("the guest " + key + " ends on " + std::exchange(guests_by_tag[tag].runs_on, ""));
       write_as_guest(tag, *file);
     });
-    boot_result alive{pid, pid, process_start_time(pid), open_pidfd(pid), open_pidfd(pid)};
+    auto init = on_.start_process(init_prefix + plan.key, [] {});
+    boot_result alive{init, monitor, process_start_time(monitor), open_pidfd(init), open_pidfd(monitor)};
     wait_for(latency(50ms, 1s));
     return alive;
   }
 
   outcome<std::optional<instance_found>> find(const std::string& key) override {
-    auto pid = on_.find_process(key);
-    return pid == 0 ? std::nullopt : std::optional{instance_found{pid, pid, process_start_time(pid)}};
+    auto monitor = on_.find_process(key);
+    if (monitor == 0) return std::nullopt;
+    return instance_found{init_of(on_, key), monitor, process_start_time(monitor)};
   }
 
-  outcome<void> request_stop(const std::string& key, pid_t leader) override {
+  outcome<std::optional<instance_found>> await_reboot(const std::string& key) override {
+    wait_for(latency(5ms, 300ms));
+    return find(key);
+  }
+
+  // Only the init process that has got the signal shuts the guest down.
+  outcome<void> request_stop(const std::string& key, pid_t init) override {
     TRY(driver_call("stop " + key));
-    schedule(nullptr, latency(200ms, 3s), [&on = on_, leader] { on.end_process(leader); });
+    schedule(nullptr, latency(200ms, 3s), [&on = on_, key, init] {
+      if (init_of(on, key) == init) on.end_process(on.find_process(key));
+    });
     return {};
   }
 
@@ -115,6 +126,14 @@ std::string data_file(const root_mount& volume) {
 }
 
 std::unique_ptr<instance_driver> make_guest_driver(host& on) { return std::make_unique<guest_driver>(on); }
+
+pid_t init_of(const host& on, const std::string& key) { return on.find_process(init_prefix + key); }
+
+void reboot_guest(host& on, const std::string& key) {
+  note("the guest " + key + " reboots on " + on.name);
+  on.end_process(init_of(on, key));
+  on.start_process(init_prefix + key, [] {});
+}
 
 bool is_frozen(pid_t guest) { return frozen_guests.contains(guest); }
 

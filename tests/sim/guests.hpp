@@ -16,6 +16,11 @@ void require_last_write(uint64_t instance_id, const root_mount& volume);
 /// Lets time pass if the caller may block, and fails now and then while the host's drivers do.
 outcome<void> driver_call(std::string_view what);
 
+/// A guest's own process stands for liblxc's monitor. Its init is another one, which a reboot replaces.
+inline const std::string init_prefix = "/init of ";
+pid_t init_of(const host& on, const std::string& key);
+void reboot_guest(host& on, const std::string& key);
+
 bool is_frozen(pid_t guest);
 
 } // namespace troupe::sim

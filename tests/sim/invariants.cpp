@@ -127,6 +127,8 @@ std::string wrong_status(const host& at) {
     const auto state = pid == 0         ? instance_state::STOPPED
                        : is_frozen(pid) ? instance_state::FROZEN
                                         : instance_state::RUNNING;
+    if (pid != 0 && status->getLeader() != init_of(at, at.processes.at(pid).name))
+      return key + " on " + at.name + " has another init process than its status says";
     if (status->getState() != state || status->getMonitor() != pid)
       return key + " is " + std::string{words_of(state).word} + " on " + at.name + ", but its status says " +
              std::string{words_of(status->getState()).word} + " with process " + std::to_string(status->getMonitor());
@@ -162,7 +164,8 @@ void check_former_member(const host& former) {
   auto records = records_of(former);
   auto is_own = [&](auto& name) { return !is_clustered(records) && records.get(table::instances, "default/" + name); };
   for (auto& [pid, one] : former.processes)
-    require(one.name == fence_process || is_own(one.name), one.name + " runs on " + former.name + ", which has left");
+    require(one.name == fence_process || one.name.starts_with(init_prefix) || is_own(one.name),
+            one.name + " runs on " + former.name + ", which has left");
 }
 
 /// Empty: there is none. An evacuation stops what it cannot move.
@@ -184,6 +187,13 @@ void check_kept_instances_run(const request_log& requests) {
     return;
   bool all_run = wait_until([] { return stopped_kept_instance().empty(); }, 15s);
   require(all_run, "The instance " + stopped_kept_instance() + " does not run, although nobody has stopped it");
+}
+
+void check_extended_snapshots(const request_log& requests) {
+  for (const auto& one : requests)
+    if (one.verb == "extend-snapshot" && one.told == request_record::result::succeeded)
+      require(call(*hosts().front(), {"GET", one.request.target}).is_success(),
+              "Lost data: " + one.request.target + " has expired although it was extended");
 }
 
 } // namespace
@@ -224,6 +234,7 @@ void check_final_state(const request_log& requests) {
     require(index_corrections(record_index(), records_of(*each)).empty(),
             "The index of " + each->name + " differs from its records");
   if (!was_forced) check_kept_instances_run(requests);
+  if (!was_forced) check_extended_snapshots(requests);
   for (auto* each : remaining_members()) check_statuses(*each);
   for (auto* each : remaining_members()) stop_all_instances(*each);
 }

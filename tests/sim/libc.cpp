@@ -19,8 +19,8 @@ std::map<int, const process*> file_locks; // by descriptor
 
 extern "C" int clock_gettime(clockid_t clock, timespec* into) noexcept {
   if (!has_begun()) return static_cast<int>(syscall(SYS_clock_gettime, clock, into));
-  auto time = now() + 1000s;
-  if (clock == CLOCK_REALTIME) time += 1'800'000'000s + (current_process() ? current_host().clock_skew : 0s);
+  auto time = now() + (clock == CLOCK_REALTIME ? wall_clock_start : monotonic_clock_start);
+  if (clock == CLOCK_REALTIME && current_process()) time += current_host().clock_skew;
   *into = {time / 1s, (time % 1s).count()};
   return 0;
 }

@@ -2,7 +2,10 @@
 
 #include "actors/records/location.hpp"
 #include "actors/records/records.hpp"
+#include "messages/far_time.hpp"
+#include "messages/time.hpp"
 #include "tests/sim/ceph.hpp"
+#include "tests/sim/guests.hpp"
 #include "tests/sim/restic.hpp"
 #include "tests/sim/setup.hpp"
 
@@ -18,6 +21,7 @@ std::string any_target() { return "?target=" + any_of(hosts())->name; }
 /// The key of a record, without the project.
 std::string existing(const request_record& of, table where, bool may_be_kept = true) {
   auto keys = keys_of(records_of(*of.entry), where);
+  std::erase_if(keys, [](auto& key) { return key.contains(ephemeral_prefix); });
   if (!may_be_kept) std::erase_if(keys, [](auto& key) { return key.find(kept_prefix) != key.npos; });
   if (keys.empty()) return "none/none";
   auto key = any_of(keys);
@@ -62,6 +66,15 @@ void crash_guest(request_record& one) {
     if (is_guest(process) && !process.name.starts_with(kept_prefix)) guests.push_back(pid);
   if (!guests.empty()) one.entry->end_process(any_of(guests));
 }
+// Its daemon may be down.
+void reboot_any_guest(request_record&) {
+  wait_for(latency(10ms, 500ms));
+  auto& on = *any_of(hosts());
+  std::vector<std::string> keys;
+  for (const auto& [pid, process] : on.processes)
+    if (is_guest(process) && !is_frozen(pid)) keys.push_back(process.name);
+  if (!keys.empty()) reboot_guest(on, any_of(keys));
+}
 void freeze_instance(request_record& one) {
   one.request = {"PUT", any_disposable(one) + "/state", {{"action", "freeze"}}};
 }
@@ -72,6 +85,31 @@ void take_snapshot(request_record& one) {
 }
 void move_instance(request_record& one) {
   one.request = {"POST", any_instance(one) + any_target(), {{"migration", true}}};
+}
+
+// ---- changes that race with a deletion by the server
+
+// The deletion follows the stop, and the change may be queued between the two.
+void keep_ephemeral_instance(request_record& one) {
+  const auto name = std::string{ephemeral_prefix} + one.user(), url = "/1.0/instances/" + name;
+  auto instance = empty_instance(name, any_pool());
+  instance.update({{"ephemeral", true}, {"start", true}});
+  if (!call_to_end(*one.entry, {"POST", "/1.0/instances", instance})) return;
+  call(*one.entry, {"PUT", url + "/state", {{"action", "stop"}, {"timeout", 30}}});
+  one.request = {"PATCH", url, {{"ephemeral", false}}};
+}
+
+// Another snapshot is being taken at the expiry, so the change and the deletion may both wait.
+void extend_snapshot(request_record& one) {
+  const auto snapshots = "/1.0/instances/" + std::string{kept_prefix} + any_pool() + "/snapshots";
+  const auto expiry = std::chrono::ceil<std::chrono::seconds>(now() + 1s);
+  const auto time_text = [](std::chrono::seconds time) { return to_rfc3339(time_of_seconds(time.count())); };
+  const json expiring{{"name", 'x' + one.user()}, {"expires_at", time_text(expiry + wall_clock_start)}};
+  if (!call_to_end(*one.entry, {"POST", snapshots, expiring})) return;
+  wait_for(std::max(expiry - now() - random_time(50ms), duration{}));
+  call(*one.entry,
+       {"POST", snapshots, {{"name", 'y' + one.user()}, {"expires_at", time_text(expiry + wall_clock_start + 2s)}}});
+  one.request = {"PUT", snapshots + "/x" + one.user(), {{"expires_at", time_text(wall_clock_start + 240h)}}};
 }
 
 // ---- volumes and profiles
@@ -197,6 +235,9 @@ std::vector<action> possible_actions() {
       {"restart", 2, restart_instance, "instance-restarted"},
       {"limit", 2, limit_instance},
       {"crash-guest", 2, crash_guest},
+      {"reboot-guest", 3, reboot_any_guest},
+      {"keep-ephemeral", 1, keep_ephemeral_instance},
+      {"extend-snapshot", 1, extend_snapshot},
       {"freeze", 1, freeze_instance, "instance-paused"},
       {"delete", 2, remove_instance, "instance-deleted"},
       {"rename", 3, rename_instance, "instance-renamed"},

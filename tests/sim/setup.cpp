@@ -38,8 +38,10 @@ void enable_failover(size_t members) {
 
 void launch_kept_instance(const std::string& pool) {
   auto name = std::string{kept_prefix} + pool;
-  must_call(any_running_host(),
-            {"POST", "/1.0/instances?target=" + any_running_host().name, empty_instance(name, pool)});
+  auto instance = empty_instance(name, pool);
+  // It must survive each stop that no client has asked for. A restored backup would be ephemeral too.
+  instance["ephemeral"] = !chosen_scenario().has_backups && one_in(3);
+  must_call(any_running_host(), {"POST", "/1.0/instances?target=" + any_running_host().name, instance});
   must_call(any_running_host(), {"PUT", "/1.0/instances/" + name + "/state", {{"action", "start"}}});
 }
 

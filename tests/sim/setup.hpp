@@ -7,6 +7,8 @@ namespace troupe::sim {
 inline constexpr const char *local_pool = "local", *shared_pool = "shared";
 /// Begins the names of the instances that run from the start, and that no operator stops, renames or deletes.
 inline constexpr std::string_view kept_prefix = "kept-";
+/// Begins the names of the ephemeral instances, each of which only one operator uses.
+inline constexpr std::string_view ephemeral_prefix = "ephemeral-";
 
 /// What a seed's cluster has. Each part costs time, so no seed has all.
 struct scenario {

@@ -15,6 +15,9 @@ using namespace std::chrono_literals;
 using duration = std::chrono::nanoseconds;
 struct host;
 
+/// What the hosts' monotonic and wall clocks show when `now` is 0, without skew.
+inline constexpr auto monotonic_clock_start = 1000s, wall_clock_start = 1'800'001'000s;
+
 /// A process whose tasks can be paused, and are dropped when it has crashed.
 struct process {
   host& on;
