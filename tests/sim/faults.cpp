@@ -11,8 +11,10 @@
 namespace troupe::sim {
 namespace {
 
-/// Some outlast a lease.
-void wait_for_repair() { wait_for(one_in(3) ? 10s + random_time(8s) : random_time(3s)); }
+/// Some outlast a lease, and some only the fence, which closes before the failover begins.
+void wait_for_repair() {
+  wait_for(any_of<duration>({random_time(3s), random_time(3s), 7s + random_time(3s), 10s + random_time(8s)}));
+}
 
 void crash(host& on) {
   on.crashes_in_write = one_in(3);
@@ -53,16 +55,46 @@ void for_a_while(host& on) {
   on.*Fault = false;
 }
 
-void kill_one_actor(host& on, const std::string& id_prefix) {
-  auto all = on.running->with->actors->all();
-  std::erase_if(all,
-                [&](auto& one) { return one->id == "root" || one->id == "parts" || !one->id.starts_with(id_prefix); });
-  if (all.empty()) return;
-  schedule(on.running, {}, [&on, victim = any_of(all)] {
+void kill(host& on, const std::shared_ptr<actor_info>& victim) {
+  schedule(on.running, {}, [&on, victim] {
     note("the actor " + victim->id + " is killed");
     ++on.actor_kills;
     caf::anon_send_exit(victim->address, caf::exit_reason::kill);
   });
+}
+
+void kill_one_actor(host& on, const std::string& id_prefix) {
+  auto all = on.running->with->actors->all();
+  std::erase_if(all,
+                [&](auto& one) { return one->id == "root" || one->id == "parts" || !one->id.starts_with(id_prefix); });
+  if (!all.empty()) kill(on, any_of(all));
+}
+
+/// Waits until the actor of an operation waits for a commit, which no fault point does. Null: none has by that time.
+std::shared_ptr<actor_info> await_committing_operation(const host& on, duration until) {
+  const auto is_to_store = [](const auto& request) { return request.second.receiver->id == "store"; };
+  for (; on.running && now() < until; wait_for(random_time(2ms)))
+    for (const auto& actor : on.running->with->actors->all())
+      if (actor->id.starts_with("operation/") && std::ranges::any_of(actor->requests, is_to_store)) return actor;
+  return nullptr;
+}
+
+void kill_committing_operations(host& on) {
+  for (const auto until = now() + 3s; const auto victim = await_committing_operation(on, until);
+       wait_for(random_time(500ms)))
+    kill(on, victim);
+}
+
+// The commit may be in the cluster's log by then, and reach the next daemon after its recovery has begun.
+void crash_in_commit(host& on) {
+  const auto point = std::string{one_in(3) ? "instance.create" : "instance.start"} + "/committing";
+  on.at_point[point] = [] {};
+  for (const auto until = now() + 5s; on.at_point.contains(point) && now() < until;) wait_for(1ms);
+  on.at_point.erase(point);
+  wait_for(random_time(3ms));
+  crash_daemon(on);
+  wait_for_repair();
+  start_daemon(on);
 }
 
 // At a fault point, a commit or a step is under way. The wait keeps the restarts within the supervisors' budget.
@@ -130,7 +162,9 @@ void inject_faults(duration until, uint64_t seed) {
                                 {"clock skew", skew_clock},
                                 {"full disk", for_a_while<&host::is_disk_full>},
                                 {"failing drivers", for_a_while<&host::drivers_fail>},
-                                {"killed actor", kill_actor}};
+                                {"killed actor", kill_actor},
+                                {"killed operations", kill_committing_operations},
+                                {"crash in a commit", crash_in_commit}};
   std::erase_if(kinds, [is_quiet = one_in(10)](auto&) { return is_quiet || one_in(2); });
   auto& affected = affected_hosts;
   for (wait_for(2s); now() < until; wait_for(random_time(4s))) {

@@ -169,9 +169,13 @@ void check_former_member(const host& former) {
 }
 
 /// Empty: there is none. An evacuation stops what it cannot move.
-std::string stopped_kept_instance() {
+std::string stopped_kept_instance(const request_log& requests) {
   auto records = records_of(*hosts().front());
-  for (auto& key : keys_of(records, table::instances, in_project("default", kept_prefix))) {
+  auto keys = keys_of(records, table::instances, in_project("default", kept_prefix));
+  for (const auto& one : requests)
+    if (!one.must_run.empty() && one.told == request_record::result::succeeded)
+      keys.push_back(in_project("default", one.must_run));
+  for (auto& key : keys) {
     auto member = find_member(records, member_at(location_in(table::instances, *records.get(table::instances, key))));
     bool runs = host_named(member->name).find_process(key.substr(key.find('/') + 1)) != 0;
     if (!runs && member->state == member_state::ACTIVE) return key;
@@ -185,8 +189,8 @@ void check_kept_instances_run(const request_log& requests) {
   auto was_told = [](auto& one) { return one.answer.find("did not start") != std::string::npos; };
   if (faults.contains("failing drivers") || faults.contains("full disk") || std::ranges::any_of(requests, was_told))
     return;
-  bool all_run = wait_until([] { return stopped_kept_instance().empty(); }, 15s);
-  require(all_run, "The instance " + stopped_kept_instance() + " does not run, although nobody has stopped it");
+  bool all_run = wait_until([&] { return stopped_kept_instance(requests).empty(); }, 15s);
+  require(all_run, "The instance " + stopped_kept_instance(requests) + " does not run, although nobody has stopped it");
 }
 
 void check_extended_snapshots(const request_log& requests) {

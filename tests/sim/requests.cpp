@@ -21,7 +21,7 @@ std::string any_target() { return "?target=" + any_of(hosts())->name; }
 /// The key of a record, without the project.
 std::string existing(const request_record& of, table where, bool may_be_kept = true) {
   auto keys = keys_of(records_of(*of.entry), where);
-  std::erase_if(keys, [](auto& key) { return key.contains(ephemeral_prefix); });
+  std::erase_if(keys, [](auto& key) { return key.contains(private_prefix); });
   if (!may_be_kept) std::erase_if(keys, [](auto& key) { return key.find(kept_prefix) != key.npos; });
   if (keys.empty()) return "none/none";
   auto key = any_of(keys);
@@ -63,7 +63,8 @@ void crash_guest(request_record& one) {
   wait_for(latency(10ms, 500ms));
   std::vector<pid_t> guests;
   for (const auto& [pid, process] : one.entry->processes)
-    if (is_guest(process) && !process.name.starts_with(kept_prefix)) guests.push_back(pid);
+    if (is_guest(process) && !process.name.starts_with(kept_prefix) && !process.name.starts_with(private_prefix))
+      guests.push_back(pid);
   if (!guests.empty()) one.entry->end_process(any_of(guests));
 }
 // Its daemon may be down.
@@ -85,6 +86,31 @@ void take_snapshot(request_record& one) {
 }
 void move_instance(request_record& one) {
   one.request = {"POST", any_instance(one) + any_target(), {{"migration", true}}};
+}
+
+// ---- instances that nobody stops
+
+void start_new_instance(request_record& one) {
+  const auto name = std::string{private_prefix} + one.user();
+  if (!call_to_end(*one.entry,
+                   {"POST", "/1.0/instances?target=" + one.entry->name, lasting_instance(name, any_pool())}))
+    return;
+  one.must_run = name;
+  one.request = {"PUT", "/1.0/instances/" + name + "/state", {{"action", "start"}}};
+}
+
+// A creation starts its instance outside of the instance's queue, so another start can meet that.
+void launch_and_start(request_record& one) {
+  const auto name = std::string{private_prefix} + one.user();
+  auto instance = empty_instance(name, any_pool());
+  instance["start"] = true;
+  one.must_run = name;
+  one.request = {"POST", "/1.0/instances?target=" + one.entry->name, instance};
+  start_fiber(nullptr, [&at = *one.entry, name] {
+    const auto exists = [&] { return serves(at) && records_of(at).get(table::instances, "default/" + name); };
+    for (const auto until = now() + 1s; now() < until && !exists();) wait_for(random_time(1ms));
+    call(at, {"PUT", "/1.0/instances/" + name + "/state", {{"action", "start"}}});
+  });
 }
 
 // ---- changes that race with a deletion by the server
@@ -236,6 +262,8 @@ std::vector<action> possible_actions() {
       {"limit", 2, limit_instance},
       {"crash-guest", 2, crash_guest},
       {"reboot-guest", 3, reboot_any_guest},
+      {"start-new", 2, start_new_instance, "instance-started"},
+      {"launch", 1, launch_and_start},
       {"keep-ephemeral", 1, keep_ephemeral_instance},
       {"extend-snapshot", 1, extend_snapshot},
       {"freeze", 1, freeze_instance, "instance-paused"},

@@ -14,6 +14,7 @@ struct request_record {
   host* entry = &any_running_host();
   rest_call request = {};         // without a method, there was nothing to ask for
   bool stays_with_member = false; // a repeat reaches the same member, whatever has changed
+  std::string must_run = {};      // the instance that runs from its success on
   result told = result::unknown;
   std::string answer = {};
 

@@ -38,10 +38,8 @@ void enable_failover(size_t members) {
 
 void launch_kept_instance(const std::string& pool) {
   auto name = std::string{kept_prefix} + pool;
-  auto instance = empty_instance(name, pool);
-  // It must survive each stop that no client has asked for. A restored backup would be ephemeral too.
-  instance["ephemeral"] = !chosen_scenario().has_backups && one_in(3);
-  must_call(any_running_host(), {"POST", "/1.0/instances?target=" + any_running_host().name, instance});
+  must_call(any_running_host(),
+            {"POST", "/1.0/instances?target=" + any_running_host().name, lasting_instance(name, pool)});
   must_call(any_running_host(), {"PUT", "/1.0/instances/" + name + "/state", {{"action", "start"}}});
 }
 
@@ -65,6 +63,12 @@ json empty_instance(const std::string& name, const std::string& pool) {
           {"source", {{"type", "none"}}},
           {"config", {{"security.privileged", "true"}}},
           {"devices", {{"root", {{"type", "disk"}, {"path", "/"}, {"pool", pool}}}}}};
+}
+
+json lasting_instance(const std::string& name, const std::string& pool) {
+  auto instance = empty_instance(name, pool);
+  instance["ephemeral"] = !chosen_scenario().has_backups && one_in(2); // a restored backup would be ephemeral too
+  return instance;
 }
 
 outcome<rest_call> join_request(host& member, const host& newcomer) {
