@@ -91,6 +91,15 @@ outcome<bool> is_safe_on_host(nl_sock* inside, rtnl_link* link) {
   return is_tied_to_host(link, TRY(host_namespace_id(inside)));
 }
 
+/// If its name was taken, liblxc has returned the interface under a temporary one. Returns whether that was so.
+outcome<bool> restore_name(nl_sock* host, const interface_record& moved) {
+  const auto link = netlink::link_at(host, moved.index);
+  if (!link || kind_of_link(link.get()) != moved.kind) return false;
+  if (!std::string_view{rtnl_link_get_name(link.get())}.starts_with("phys")) return false;
+  TRY(move_link_to_host(host, link.get(), moved.name));
+  return true;
+}
+
 /// Returns whether the interface is on the host now. liblxc may have moved it, or it may never have left.
 outcome<bool> move_back(const interface_record& moved, bool is_guest_running) {
   const auto host = TRY(netlink::open_route_socket());
@@ -99,10 +108,13 @@ outcome<bool> move_back(const interface_record& moved, bool is_guest_running) {
 
   const auto inside = TRY(netlink::open_route_socket_in(moved.namespace_path()));
   const auto link = netlink::link_at(inside.get(), moved.index);
-  if (!link || kind_of_link(link.get()) != moved.kind) return namesake != nullptr;
+  if (!link || kind_of_link(link.get()) != moved.kind)
+    return TRY(restore_name(host.get(), moved)) || namesake != nullptr;
   if (is_guest_running && !TRY(is_safe_on_host(inside.get(), link.get())))
     return fail(fault::wrong_state, "The guest may have replaced the interface " + moved.name +
                                         "; it returns to the host when the instance stops");
+  // The kernel would move it under the guest's name, and only then refuse the renaming.
+  if (namesake) return fail(fault::already_exists, "The host has another interface with the name " + moved.name);
   TRY(move_link_to_host(inside.get(), link.get(), moved.name));
   return true;
 }

@@ -71,7 +71,7 @@ class PhysicalNics(NetworkTest):
         self.addCleanup(self.host.run, "ip", "link", "delete", "second", check=False)
         self.daemon.troupe("config", "device", "add", other.name, "wan", "nic", "nictype=physical", "parent=second", "name=wan")
         records = pathlib.Path("/run/troupe/loans") / self.host.run("stat", "-Lc%i", "/proc/self/ns/net").stdout.strip()
-        self.host.ip("link add lent type dummy")
+        self.host.ip(CREATE["veth"])
 
         self.daemon.troupe("stop", "--force", self.name, other.name)
         eventually(lambda: not (records / "second.namespace").exists(), "the release of the other namespace")
