@@ -10,6 +10,7 @@ namespace {
 
 constexpr unsigned backoff_max = 6; // doublings of 250 ms
 constexpr std::chrono::milliseconds reload_pause{10};
+constexpr std::chrono::seconds exit_patience{3};
 constexpr auto healthy_after = std::chrono::seconds{10};
 
 std::string reason_of(const service_spec& by, const std::string& program, const child_exit& how) {
@@ -88,6 +89,9 @@ void service_keeper::handle_exit(uint64_t launch, const child_exit& exit) {
 void service_keeper::stop_outdated() {
   running_command_.clear();
   process_->signal(SIGTERM);
+  schedule(exit_patience, [this] {
+    if (process_ && running_command_.empty()) process_->signal(SIGKILL);
+  });
 }
 
 // Each exit is reported. A start that fails is reported once for each cause.

@@ -209,6 +209,15 @@ class LostNoteTest(DaemonTest):
         self.daemon.start()
         self.assertEqual(eventually(noted, "the note again"), pid)
 
+    def test_a_dnsmasq_that_hangs_is_replaced_at_a_change(self):
+        [note] = eventually(lambda: list(self.daemon.dir.glob("networks/*/dnsmasq.running")), "the note")
+        noted = lambda: note.exists() and int(note.read_text().split()[0])
+        pid = eventually(noted, "the process")
+        os.kill(pid, signal.SIGSTOP)
+        self.daemon.troupe("network", "set", self.daemon.bridge, "dns.domain=changed")
+        eventually(lambda: noted() not in (False, pid), "the next process")
+        self.assertFalse(os.path.exists(f"/proc/{pid}"))
+
 
 class MachineOnParentTest(MachineTest):
     options = None
