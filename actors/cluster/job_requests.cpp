@@ -60,9 +60,6 @@ outcome<member_facts> check_move(const snapshot& records, const move_to_member& 
     if (!other_changes(is, post).empty())
       return fail(fault::wrong_state, "Cannot change the name, pool or project of a running instance; stop it first");
     if (post.getLive()) TRY(disks_for_member(records, is));
-    if (!post.getLive() && is.getEphemeral())
-      return fail(fault::wrong_state,
-                  "Cannot move a running ephemeral instance: the move stops it, which would delete it");
   }
   auto wish = wish_of(records, is);
   wish.target = request.target;

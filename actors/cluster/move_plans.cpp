@@ -59,8 +59,6 @@ std::pair<move_action, std::string> evacuation_action(const snapshot& records, s
   if (auto may = check_may_depart(records, instance); mode == "auto" && !may)
     return {move_action::stop, may.error().message};
   if (is_live) return {move_action::live_migrate, reason};
-  if (instance.getEphemeral() && is_shown_running(records, instance))
-    return {move_action::stop, "It is ephemeral, and moves only by live migration"};
   return {move_action::migrate, reason};
 }
 

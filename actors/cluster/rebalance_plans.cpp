@@ -73,7 +73,6 @@ private:
     if (mode == "never") return "cluster.rebalance is never";
     if (get(effective.config, "cluster.evacuate") == "stop") return "cluster.evacuate is stop";
     if (!moves_live && mode != "restart") return "A move would restart it; cluster.rebalance=restart allows that";
-    if (!moves_live && spec.getEphemeral()) return "It is ephemeral, and a move would delete it";
     if (expand_.members().status_of(spec).read([](auto s) { return s.getState(); }) !=
         schema::InstanceStatus::State::RUNNING)
       return "It is frozen, or is starting or stopping";
