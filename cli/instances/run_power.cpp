@@ -16,7 +16,7 @@ namespace {
 
 struct power_verb {
   const char *action, *doing, *done;
-  std::initializer_list<std::string_view> from; // whom --all is about
+  std::initializer_list<std::string_view> from; // the statuses and summary codes that --all selects
 };
 
 /// A paused instance goes on, and one whose state was kept is woken up.
@@ -79,7 +79,7 @@ outcome<void> run_start(const invocation& call) {
   return change_power(call, {"start", "Starting", "started", {"Stopped", "Frozen"}});
 }
 outcome<void> run_stop(const invocation& call) {
-  return change_power(call, {"stop", "Stopping", "stopped", {"Running", "Ready", "Frozen"}});
+  return change_power(call, {"stop", "Stopping", "stopped", {"Running", "Ready", "Frozen", "restarting"}});
 }
 outcome<void> run_restart(const invocation& call) {
   return change_power(call, {"restart", "Restarting", "restarted", {"Running", "Ready"}});

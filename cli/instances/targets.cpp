@@ -25,7 +25,8 @@ outcome<std::vector<target>> find_targets(const invocation& call, std::initializ
     auto there = found->on.at.get(found->on.url("/1.0/instances", "recursion=1"));
     if (!there) return tl::unexpected{there.error()};
     for (auto& instance : *there)
-      if (std::find(from.begin(), from.end(), instance.value("status", "")) != from.end())
+      if (std::ranges::contains(from, instance.value("status", "")) ||
+          std::ranges::contains(from, instance.value("/conditions/summary"_json_pointer, "")))
         out.push_back({word + instance.value("name", ""), found->on, instance.value("name", "")});
   }
   return out;

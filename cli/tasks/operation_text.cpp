@@ -21,9 +21,9 @@ struct effect_row {
 };
 constexpr effect_row effects[] = {
     {"no", "it cannot be cancelled"},
-    {"now", "it stops now"},
-    {"after_step", "it stops after the running step, and is rolled back"},
-    {"will_undo", "it stops now, and its changes are rolled back"},
+    {"now", "the operation ends now"},
+    {"after_step", "the operation ends after the running step, and is rolled back"},
+    {"will_undo", "the operation ends now, and its changes are rolled back"},
 };
 
 struct state_row {

@@ -147,6 +147,7 @@ outcome<void> await_dependencies(const api_session& session, const declared_reso
 
 bool has_declared_state(const nlohmann::json& instance, const nlohmann::json& state) {
   if (state == "started") return power_state_of(instance) == "running" || has_completed(instance);
+  if (state == "stopped" && instance.value("/conditions/summary"_json_pointer, "") == "restarting") return false;
   return state == power_state_of(instance);
 }
 

@@ -1,5 +1,6 @@
 #include "actors/cluster/member_work.hpp"
 #include "actors/instances/instance.hpp"
+#include "actors/instances/instance_status.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/project_shares.hpp"
@@ -37,8 +38,8 @@ std::vector<std::string> whom(const snapshot& records, const std::string& projec
   records.scan(table::instances, project + "/", [&](std::string_view key, std::string_view bytes) {
     auto status = spec_record::from_bytes(bytes).read([&](auto spec) { return members.status_of(spec); });
     auto state = status.read([](auto s) { return s.getState(); });
-    if (std::find(what.from.begin(), what.from.end(), state) != what.from.end())
-      names.emplace_back(key.substr(key.find('/') + 1));
+    const bool cancels_restart = what.action == "stop" && state == instance_state::STOPPED && has_gone_down(status);
+    if (cancels_restart || std::ranges::contains(what.from, state)) names.emplace_back(key.substr(key.find('/') + 1));
     return true;
   });
   return names;

@@ -186,6 +186,14 @@ class Applications(RegistryTest):
         eventually(lambda: any(limited in each["entity_url"] for each in self.daemon.get("/1.0/warnings?recursion=1")), "the warning")
         self.assertEqual([self.output(name).count("run") for name in (clean, limited)], [1, 3])
 
+    def test_a_stop_of_all_ends_the_restarts_too(self):
+        name = self.launch("looping", self.plain, "-c", "oci.command=sh -c 'echo run; exit 1'", "-c", "boot.autorestart=true")
+        summary = lambda: self.daemon.get(f"/1.0/instances/{name}")["conditions"].get("summary")
+        self.await_output(name, "run\n" * 6)  # the next pause has three seconds
+        eventually(lambda: summary() == "restarting", "the pause")
+        self.daemon.troupe("stop", "--all", "--force")
+        self.assertEqual(summary(), "crashed")
+
     def test_the_images_health_check_runs_as_its_user(self):
         check = {"Test": ["CMD-SHELL", 'test "$(id -u)$A$PWD" = 1000b/tmp -a ! -e sick'], "Interval": 10**9, "Retries": 1}
         name = self.launch("health", self.registry.push("health", User="app", WorkingDir="/tmp", Env=["A=b"], Healthcheck=check))
