@@ -111,9 +111,9 @@ outcome<void> stop_instances(const cloud_job& job) {
     for (auto& one : running) keys.insert(one.key);
     cloud.spec.stopped_instances = {keys.begin(), keys.end()};
   }));
-  auto failed = TRY(change_in_waves(job, running, [](auto& one, state_builder to) {
+  auto failed = TRY(change_in_waves(job, running, [&](auto& one, state_builder to) {
     to.setAction("stop");
-    to.setTimeout(shutdown_timeout_s(one.config));
+    to.setTimeout(shutdown_timeout_s(one.config, is_in_restricted_project(job.records(), one.key)));
     to.setKillOnTimeout(true);
     to.setKeepsEphemeral(true);
   }));

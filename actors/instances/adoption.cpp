@@ -21,6 +21,7 @@
 namespace troupe {
 namespace {
 
+/// These are not adopted: the recovery of their operation kills them, or starts them again.
 std::set<std::string> being_started(const snapshot& records) {
   std::set<std::string> out;
   records.scan(table::journal, "", [&](std::string_view id, std::string_view) {
@@ -33,7 +34,7 @@ std::set<std::string> being_started(const snapshot& records) {
   return out;
 }
 
-bool tells_of(const snapshot& records, const std::string& id) {
+bool has_recorded_monitor(const snapshot& records, const std::string& id) {
   auto status = load<schema::InstanceStatus>(records, table::statuses, id);
   return status && status->read([](schema::InstanceStatus::Reader s) {
     return s.getMonitor() > 0 && lxc::read_proc(s.getMonitor()).start == s.getMonitorStart();
@@ -104,7 +105,7 @@ found_running adopt_running_instances(services& with) {
       auto id = id_of_key(records, key);
       auto spec = own_instance(records, id);
       if (!spec && !groups.processes(key, lxc::group_part::payload).empty()) out.unknown.push_back(key);
-      if (!spec || started.contains(id) || tells_of(records, id)) continue;
+      if (!spec || started.contains(id) || has_recorded_monitor(records, id)) continue;
       auto found = with.driver(spec->read([](auto s) { return s.getType(); })).find(key);
       if (!found) log().error("Instance {}: {}", id, found.error().message);
       if (!found || !*found) continue;

@@ -14,11 +14,13 @@
 #include "actors/messaging/warnings.hpp"
 #include "actors/networks/host_watch.hpp"
 #include "actors/operations/helper_steps.hpp"
+#include "actors/operations/operation_record.hpp"
 #include "actors/records/leases.hpp"
 #include "actors/records/location.hpp"
 #include "actors/records/names.hpp"
 #include "actors/records/network_records.hpp"
 #include "messages/far_time.hpp"
+#include "messages/try.hpp"
 #include "runtime/base/text.hpp"
 #include "runtime/process.hpp"
 
@@ -223,6 +225,7 @@ bool host_power::await_missing_parent(const std::string& id, std::optional<std::
 // ---- the shutdown
 
 void host_power::stop_instances() {
+  is_shutting_down_ = true;
   const auto waves = waves_to_stop(services_.db.read());
   announce_shutdown(joined(instances_in_waves(waves), ","));
   run_waves(waves, std::bind_front(&host_power::stop, this));
@@ -241,21 +244,34 @@ void host_power::announce_shutdown(const std::string& running) {
 }
 
 void host_power::stop(const std::string& id, std::chrono::seconds timeout) {
-  const auto project = instance_with_key(id).project;
+  const auto instance = instance_with_key(id);
   auto options = temporary_stop;
   options.timeout_s = timeout.count();
-
-  // In a cluster, the stop may be queued behind a change that no majority is left to decide.
-  std::optional<std::chrono::nanoseconds> patience;
-  if (timeout.count() >= 0 && is_clustered(services_.db.read()))
-    patience = bounded_wait(timeout.count()) + queued_stop_patience;
-  bool has_stopped = false;
-  finishes_within(fibers_.self, patience,
-                  [&] { has_stopped = change_state(id, stop_request(project, options)).has_value(); });
-  if (has_stopped) return;
-
+  if (shut_down(instance, options)) return;
   options.force = true;
-  static_cast<void>(change_state(id, stop_request(project, options)));
+  static_cast<void>(change_state(id, stop_request(instance.project, options)));
+}
+
+// The stop may be queued behind a client's stop without a timeout, or behind a change that no majority is left to
+// decide. It then passes the queue. That is refused for a guest that is stopping already, and so has had its signal and
+// its time.
+outcome<void> host_power::shut_down(const to_instance& instance, const stop_options& options) {
+  auto* const self = fibers_.self;
+  std::optional<std::chrono::nanoseconds> patience;
+  if (options.timeout_s >= 0) patience = bounded_wait(options.timeout_s) + queued_stop_patience;
+
+  const letter_to_instance request{instance, stop_request(instance.project, options)};
+  outcome<operation_record> begun;
+  const bool has_had_turn = finishes_within(
+      self, patience, [&] { begun = await_reply<operation_record>(self, services_.find(role::instances), request); });
+  if (!has_had_turn) return perform_steps(self, services_, {halt_step(instance, options)});
+
+  const await_operation end{id_of(TRY(begun))};
+  outcome<void> stopped = fail(fault::timed_out, "The stop has not ended");
+  finishes_within(self, patience, [&] {
+    stopped = await_reply<operation_record>(self, services_.find(role::operations), end).and_then(outcome_of);
+  });
+  return stopped;
 }
 
 } // namespace troupe

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "actors/instances/instance_steps.hpp"
 #include "actors/instances/instance_waves.hpp"
 #include "actors/messaging/actor_fibers.hpp"
 
@@ -27,6 +28,8 @@ public:
   void start_instances(std::set<std::string> cut_off);
   /// For a fiber: returns when all instances are down. The next daemon starts them again.
   void stop_instances();
+  /// From `stop_instances` on. No instance may start then, because nothing would stop it.
+  bool is_shutting_down() const { return is_shutting_down_; }
 
 private:
   using wave_action = std::function<void(const std::string& id, std::chrono::seconds timeout)>;
@@ -38,10 +41,12 @@ private:
   void start_when_parent_appears(const std::string& id, int64_t last_boot);
   bool await_missing_parent(const std::string& id, std::optional<std::chrono::nanoseconds> timeout);
   void stop(const std::string& id, std::chrono::seconds timeout);
+  outcome<void> shut_down(const to_instance& instance, const stop_options& options);
   void announce_shutdown(const std::string& running);
   outcome<void> change_state(const std::string& id, const envelope<schema::ChangeInstanceState>& request);
 
   troupe::services& services_;
+  bool is_shutting_down_ = false;
   actor_fibers fibers_;
 };
 

@@ -76,7 +76,8 @@ std::vector<wave> waves_to_stop(const snapshot& records) {
   boot_order order{records};
   each_instance(records, [&](const std::string& key, const config_map& config) {
     if (is_stopped(records, key)) return;
-    found.push_back({key, number(config, "boot.stop.priority", 0), shutdown_timeout_s(config)});
+    const bool is_restricted = is_in_restricted_project(records, key);
+    found.push_back({key, number(config, "boot.stop.priority", 0), shutdown_timeout_s(config, is_restricted)});
     order.add(project_in_key(key), found.back().priority);
   });
   grouped<boot_order::place> all;

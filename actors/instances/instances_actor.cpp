@@ -298,6 +298,8 @@ private:
 
   answers<step_done> run_step(const step_act& act) {
     if (act.kind() == "instance.expect") return step_done{};
+    if (act.kind() == "instance.boot" && power_.is_shutting_down())
+      return error{fault::unavailable, "The instance cannot start, because its host is shutting down"};
     if (act.kind() == "instance.find")
       return fibers_.reply_in_turn(with_, act, [&with = with_, act] {
         return run_blocking(with.blocking, [&with, act] { return find_processes(with, act); });

@@ -1,6 +1,8 @@
 #include "actors/instances/stop_grace.hpp"
 
 #include "actors/config/application.hpp"
+#include "actors/records/project_homes.hpp"
+#include "messages/config_key.hpp"
 #include "messages/far_time.hpp"
 #include "runtime/base/text.hpp"
 
@@ -23,9 +25,16 @@ std::optional<std::chrono::nanoseconds> grace_period(const config_map& config) {
   return time_limit(parse_number<int64_t>(get(with_defaults, "oci.stop_timeout")).value_or(application_grace_s));
 }
 
-int64_t shutdown_timeout_s(const config_map& config) {
-  const auto grace = std::chrono::floor<std::chrono::seconds>(grace_period(config).value_or(std::chrono::seconds{-1}));
-  return parse_number<int64_t>(get(config, "boot.host_shutdown_timeout")).value_or(grace.count());
+int64_t shutdown_timeout_s(const config_map& config, bool is_restricted) {
+  if (const auto chosen = parse_number<int64_t>(get(config, "boot.host_shutdown_timeout"))) return *chosen;
+  const auto grace = grace_period(config);
+  if (!grace) return is_restricted ? system_grace_s : -1;
+  const auto seconds = std::chrono::floor<std::chrono::seconds>(*grace).count();
+  return is_restricted ? std::min(seconds, system_grace_s) : seconds;
+}
+
+bool is_in_restricted_project(const snapshot& records, const std::string& key) {
+  return is_true(get(project_config(records, instance_with_key(key).project), "restricted"));
 }
 
 stop_deadline deadline_of(const stop_options& options, const config_map& config) {

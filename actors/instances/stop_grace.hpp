@@ -11,8 +11,11 @@ namespace troupe {
 /// oci.stop_timeout for an application, and boot.host_shutdown_timeout for others. nullopt: there is no limit.
 std::optional<std::chrono::nanoseconds> grace_period(const config_map& config);
 
-/// The timeout of a stop for the host's shutdown. boot.host_shutdown_timeout then applies to applications too.
-int64_t shutdown_timeout_s(const config_map& config);
+/// The timeout of a stop for the host's shutdown. boot.host_shutdown_timeout then applies to applications too. A
+/// restricted project cannot set that key, and its oci.stop_timeout must not hold the shutdown up either.
+int64_t shutdown_timeout_s(const config_map& config, bool is_restricted);
+/// `key`: PROJECT/NAME.
+bool is_in_restricted_project(const snapshot& records, const std::string& key);
 
 struct stop_deadline {
   std::optional<std::chrono::nanoseconds> after; // nullopt: the stop waits for ever

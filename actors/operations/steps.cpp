@@ -49,7 +49,7 @@ constexpr step_kind rows[] = {
     // Finds out whether an instance whose record was lost still runs.
     {"instance.find", role::instances, "", false, capnp::typeId<mail::FindStep>()},
     {"instance.boot", role::instances, "kill the instance", false, capnp::typeId<mail::BootStep>()},
-    {"instance.halt", role::instances, "", cuts, capnp::typeId<mail::HaltStep>()}, // an undo does not start it again
+    {"instance.halt", role::instances, "", cuts, capnp::typeId<mail::HaltStep>()}, // see undo_halt
     {"instance.freeze", role::instances, "unfreeze the instance", false, capnp::typeId<mail::InstanceStep>()},
     {"instance.thaw", role::instances, "freeze the instance", false, capnp::typeId<mail::InstanceStep>()},
     {"instance.save", role::instances, "resume the instance and discard its saved state", false,

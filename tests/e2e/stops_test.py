@@ -10,6 +10,7 @@ from troupe_e2e import BIN, DaemonTest, eventually
 
 NOTE_SHUTDOWN = "echo '::shutdown:/bin/sh -c \"echo clean >>/srv/shutdowns\"' >>/etc/inittab"
 IGNORE_SIGNAL = "rm /sbin/init; printf '#!/bin/sh\\ntrap : PWR\\nwhile :; do sleep 1; done\\n' >/sbin/init; chmod +x /sbin/init"
+SLOW_SHUTDOWN = "echo '::shutdown:/bin/sh -c \"echo begun >/srv/begun; sleep 2; echo clean >>/srv/shutdowns\"' >>/etc/inittab"
 
 
 class Stops(DaemonTest):
@@ -74,17 +75,27 @@ class Stops(DaemonTest):
         self.assertNotEqual(client.returncode, 0)
         eventually(lambda: self.daemon.status(name) == "Running", "the end of the stop")
 
-    def test_an_ephemeral_instance_stays_if_its_restore_is_cancelled(self):
-        name = self.launch("kept", IGNORE_SIGNAL, "--ephemeral")
+    def begin_restore(self, name):
+        """Returns the operation's URL when the guest is shutting down."""
         self.daemon.troupe("snapshot", name, "before")
+        self.daemon.exec(name, "sh", "-c", "echo later >/root/file")
         url = self.daemon.request("PUT", f"/1.0/instances/{name}", {"restore": "before"})[1]["operation"]
-        eventually(lambda: self.daemon.status(name) == "Stopping", "the stop")
+        eventually((self.shared / "begun").exists, "the begin of its shutdown")
+        return url
+
+    def test_an_ephemeral_instance_runs_again_if_its_restore_is_cancelled(self):
+        name = self.launch("kept", SLOW_SHUTDOWN, "--ephemeral")
+        url = self.begin_restore(name)
         self.daemon.request("DELETE", url)
         self.assertEqual(self.daemon.get(url + "/wait")["status"], "Cancelled")
-        os.kill(self.daemon.get(f"/1.0/instances/{name}/state")["pid"], signal.SIGKILL)
-        eventually(lambda: self.daemon.status(name) == "Stopped", "its exit")
-        self.daemon.troupe("config", "set", name, "user.note=after a deletion in the queue")
-        self.assertEqual(len(self.daemon.get(f"/1.0/instances/{name}/snapshots")), 1)
+        self.assertEqual((self.daemon.exec(name, "cat", "/root/file").stdout, self.clean_shutdowns()), ("later\n", 1))
+
+    def test_the_rollback_of_a_restore_does_not_reverse_a_forced_stop(self):
+        name = self.launch("forced", SLOW_SHUTDOWN)
+        url = self.begin_restore(name)
+        self.daemon.troupe("stop", "--force", name)
+        self.assertIn("superseded", self.daemon.get(url + "/wait")["err"])
+        self.assertEqual(self.daemon.status(name), "Stopped")
 
     def test_a_guest_is_killed_after_its_timeout_only_on_request(self):
         name = self.launch("stubborn", IGNORE_SIGNAL, "-c", "boot.host_shutdown_timeout=1")
@@ -98,6 +109,79 @@ class Stops(DaemonTest):
         self.assertIn("rebooted instead", self.stop(name, timeout=30)[1])
         self.assertEqual(self.stop(name, timeout=2, kill_on_timeout=True), (200, ""))
         self.assertEqual(self.daemon.status(name), "Stopped")
+
+    def in_background(self, *words):
+        client = subprocess.Popen([BIN / "troupe", *words], env=self.daemon.env, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        self.addCleanup(client.wait)
+        self.addCleanup(client.kill)
+
+    def init_of(self, name):
+        return self.daemon.get(f"/1.0/instances/{name}/state")["pid"]
+
+    def await_new_init(self, name, former):
+        eventually(lambda: self.daemon.status(name) == "Running" and self.init_of(name) not in (0, former), "its next start")
+
+    def test_an_ephemeral_instance_runs_again_if_the_daemon_dies_during_its_shutdown(self):
+        for verb, *arguments in (("restart",), ("restore", "before")):
+            with self.subTest(verb):
+                name = self.launch(verb, SLOW_SHUTDOWN + "; echo work >/root/file", "--ephemeral")
+                self.daemon.troupe("snapshot", name, "before")
+                init = self.init_of(name)
+                self.in_background(verb, name, *arguments)
+                eventually((self.shared / "begun").exists, "the begin of its shutdown")
+                self.daemon.stop(signal.SIGKILL)
+                self.daemon.start()
+                self.await_new_init(name, init)
+                self.assertEqual((self.daemon.exec(name, "cat", "/root/file").stdout, self.clean_shutdowns()), ("work\n", 1))
+
+    def test_the_hosts_shutdown_ends_a_restart_that_the_guest_ignores(self):
+        name = self.launch("stuck", IGNORE_SIGNAL, "-c", "boot.host_shutdown_timeout=1")
+        init = self.init_of(name)
+        self.in_background("restart", name)
+        eventually(lambda: self.daemon.status(name) == "Stopping", "its stop")
+        self.daemon.stop(signal.SIGPWR)
+        self.assertFalse(os.path.exists(f"/proc/{init}"))
+        self.daemon.start()
+        self.await_new_init(name, init)
+
+    def test_no_instance_starts_during_the_hosts_shutdown(self):
+        late = self.launch("refused", "true")
+        self.daemon.turn("stop", late, force=True)
+        slow = self.launch("slow", SLOW_SHUTDOWN)
+        self.daemon.process.send_signal(signal.SIGPWR)
+        eventually((self.shared / "begun").exists, "the begin of the shutdown")
+        refusal = self.daemon.troupe("start", late, check=False).stderr
+        self.daemon.process.wait(60)
+        self.daemon.start()
+        eventually(lambda: self.daemon.status(slow) == "Running", "its start")
+        self.assertIn("host is shutting down", refusal)
+        self.assertEqual(self.daemon.status(late), "Stopped")
+
+    def test_an_automatic_restart_follows_a_crash_while_no_daemon_ran(self):
+        name = self.launch("unwatched", "true", "-c", "boot.autorestart=true")
+        init = self.init_of(name)
+        self.daemon.stop()
+        os.kill(init, signal.SIGKILL)
+        eventually(lambda: not os.path.exists(f"/proc/{init}"), "the end of the guest")
+        self.daemon.start()
+        self.await_new_init(name, init)
+
+    def crash_without_its_disk(self, name):
+        """Returns where the disk's directory is now."""
+        hidden = self.shared.rename(self.shared.with_suffix(".hidden"))
+        os.kill(self.init_of(name), signal.SIGKILL)
+        eventually(lambda: self.daemon.get(f"/1.0/instances/{name}")["conditions"].get("summary") == "start-failed", "its failed restart")
+        return hidden
+
+    def test_an_automatic_restart_that_fails_is_repeated_until_a_stop(self):
+        name = self.launch("retried", "true", "-c", "boot.autorestart=true")
+        self.crash_without_its_disk(name).rename(self.shared)
+        self.await_new_init(name, 0)
+
+        hidden = self.crash_without_its_disk(name)
+        eventually(lambda: self.stop(name) == (200, ""), "a stop between two attempts")
+        hidden.rename(self.shared)
+        self.assertIn("already stopped", self.stop(name)[1])
 
 
 if __name__ == "__main__":

@@ -99,8 +99,7 @@ void lifecycle::finish_unexpected_exit() {
   enter_stopped(cause);
   add_exit_events(me_, cause);
 
-  const auto spec = me_.spec();
-  if (spec && !was_fenced && !spec->view()->getEphemeral()) me_.restarts.restart_if_configured();
+  if (!was_fenced) me_.restarts.restart_if_configured();
   me_.status.commit();
   if (!was_fenced && !guest->is_kept_after_exit()) delete_if_ephemeral();
 }

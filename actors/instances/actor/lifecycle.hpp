@@ -35,7 +35,7 @@ public:
 
   // ---- start.cpp
 
-  /// Boots a stopped instance. After a failure it is stopped again, and the host is as it was.
+  /// Boots a stopped instance. After a failure it is stopped again, and has released its devices.
   outcome<step_result> start(const start_request& request);
   /// The operation has failed, or the daemon has crashed before its commit. Kills the guest if that operation has
   /// started it.
@@ -43,7 +43,7 @@ public:
 
   // ---- stop.cpp
 
-  /// Returns when the guest has exited. After a failure it keeps running.
+  /// Returns when the guest has exited. After a failure it counts as running, but may have got its signal.
   outcome<step_result> stop(pending_stop request, const stop_options& options);
   /// Ends the wait of that operation's clean stop. The guest has got its signal, so it may still exit.
   void cancel_stop(const std::string& operation);
@@ -60,6 +60,11 @@ public:
 
   /// At the start of the actor: compares the stored status with the processes on the host.
   void recover();
+  /// For a fiber: if a guest has got the signal of a stop that was interrupted, waits up to its grace period for its
+  /// exit.
+  void await_interrupted_stop();
+  /// For a fiber: starts the instance that this operation has stopped. A failure is in the status and the log.
+  void start_after_rollback(const std::string& operation);
   /// An undo has failed. The instance is in the state Error until the operations actor has repeated it.
   void enter_error(const error& cause);
 
@@ -99,6 +104,7 @@ private:
   void repeat_start_if_committed();
 
   instance& me_;
+  std::string stopped_by_;       // the operation of the last stop; empty: none since the last start, or unknown
   usage_counter arriving_stops_; // forced stops that have not yet entered the state Stopping
   usage_counter cleanups_; // work that removes what a guest had on the host; the next guest would use the same names
   actor_fibers while_stopped_; // the next start ends them

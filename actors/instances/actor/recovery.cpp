@@ -2,6 +2,7 @@
 #include "actors/instances/host/instance_fence.hpp"
 #include "actors/instances/running/conditions.hpp"
 #include "actors/instances/running/running_guest.hpp"
+#include "actors/instances/stop_grace.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/location.hpp"
@@ -15,8 +16,11 @@
 // Starting. The instance then becomes stopped here, and `release_host` kills what has started. The operations actor
 // also rolls that start back with `undo_start`, which covers a crash before even Starting was stored.
 //
+// A stop that a crash has interrupted is rolled back too, but its guest has got the signal. It counts as running, and
+// the undo of the step waits for its exit.
+//
 // A guest that has exited while no actor was watching may have gone down with the host. So an ephemeral instance is
-// kept, and starting the instance again is left to host_power.hpp.
+// kept. After a boot of the host, host_power.hpp starts the instance again; otherwise boot.autorestart applies.
 
 namespace troupe {
 namespace {
@@ -84,6 +88,7 @@ void lifecycle::adopt_guest(const status_record& stored, boot_result processes,
 
   const auto phase = recorded == instance_state::FROZEN ? instance_state::FROZEN : instance_state::RUNNING;
   me_.state.recover(recorded, running_state{guest, phase});
+  if (recorded == instance_state::STOPPING) guest->note_abandoned_stop(true);
   const bool needs_init_search = may_have_rebooted(processes);
   if (needs_init_search) processes.leader_pidfd.reset();
   watch_processes(guest, processes);
@@ -97,13 +102,16 @@ void lifecycle::adopt_guest(const status_record& stored, boot_result processes,
 void lifecycle::recover_exited_guest(instance_state recorded, std::shared_ptr<guest_devices> devices) {
   const bool was_stopping = recorded == instance_state::STOPPING, was_starting = recorded == instance_state::STARTING;
   devices->start_reacquiring_volumes(); // a driver releases only the volumes that were acquired
-  if (!was_stopping && fence_of(me_.services.dir).has_ended(me_.key())) me_.status.set_gone_down(true);
+  const bool was_fenced = !was_stopping && fence_of(me_.services.dir).has_ended(me_.key());
+  const bool is_same_boot = view(me_.status.view()->getBootId()) == boot_id();
+  if (was_fenced) me_.status.set_gone_down(true);
   me_.state.recover(recorded, stopped_state{});
 
   if (!was_starting) {
     const auto cause = was_stopping ? exit_cause{} : unobserved_exit_cause(me_);
     record_exit(me_, cause);
     add_exit_events(me_, cause);
+    if (is_same_boot && !was_stopping && !was_fenced) me_.restarts.restart_if_configured();
     me_.status.commit();
   }
   release_host(std::move(devices));
@@ -124,6 +132,26 @@ void lifecycle::repeat_start_if_committed() {
   me_.status.commit();
   if (const auto started = me_.change_state(change_to(me_.project, "start")); !started)
     log().warn("Instance {} did not start again: {}", me_.id(), started.error().message);
+}
+
+void lifecycle::await_interrupted_stop() {
+  constexpr std::chrono::nanoseconds longest_wait = std::chrono::minutes{5}; // changes of the instance wait meanwhile
+  const std::weak_ptr guest = me_.state.guest();
+  if (guest.expired() || !guest.lock()->is_kept_after_exit()) return;
+  const auto grace = std::min(grace_period(me_.expanded_config()).value_or(longest_wait), longest_wait);
+  me_.state.wait_until([&] { return !me_.state.guest() || me_.state.guest() != guest.lock(); }, grace);
+}
+
+// It starts within the undo, so that another crash repeats it.
+void lifecycle::start_after_rollback(const std::string& operation) {
+  if (!stopped_by_.empty() && stopped_by_ != operation) return; // a forced stop has superseded it
+  if (!me_.state.is(instance_state::STOPPED) || !own_instance(me_.services.db.read(), me_.id())) return;
+  const auto requestor = std::make_shared<header>(header{.project = me_.project});
+  const auto started =
+      start({operation, requestor}).and_then([this](const step_result& result) { return me_.commit(result.more); });
+  if (started) return;
+  log().warn("Instance {} did not start again after a rollback: {}", me_.id(), started.error().message);
+  static_cast<void>(undo_start(operation, start_kind::start)); // its failure is the state Error
 }
 
 void lifecycle::enter_error(const error& cause) {

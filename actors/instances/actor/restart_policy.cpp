@@ -13,6 +13,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr size_t restarts_per_minute_max = 10;
+constexpr unsigned failed_starts_max = 10;
 constexpr std::chrono::nanoseconds quick_exit_time = 10s;
 
 bool was_clean(schema::InstanceConditions::Exit::Reader exit) {
@@ -23,6 +24,7 @@ bool was_clean(schema::InstanceConditions::Exit::Reader exit) {
 
 void restart_policy::restart_if_configured() {
   check_invariant(me_.state.is(instance_state::STOPPED) && !is_pending_, "an exit is followed by one restart");
+  if (const auto spec = me_.spec(); !spec || spec->view()->getEphemeral()) return;
   const auto config = me_.expanded_config();
   if (!is_true(get(config, "boot.autorestart"))) return;
   const bool only_after_failure = get(config, "boot.autorestart.condition") == "failure";
@@ -50,9 +52,12 @@ void restart_policy::restart_application(std::optional<unsigned> retries_max) {
     quick_exits_ = 0;
     return warn_of_giving_up();
   }
+  start_again_after(std::min(100ms * (1 << std::min(quick_exits_++, 10U)), 60'000ms));
+}
+
+void restart_policy::start_again_after(std::chrono::nanoseconds pause) {
   is_pending_ = true;
   me_.status.set_gone_down(true);
-  const auto pause = std::min(100ms * (1 << std::min(quick_exits_++, 10U)), 60'000ms);
   restart_.start_after(pause, [this] {
     if (is_true(get(me_.expanded_config(), "boot.autorestart"))) return start_again();
     is_pending_ = false;
@@ -61,10 +66,27 @@ void restart_policy::restart_application(std::optional<unsigned> retries_max) {
   });
 }
 
-// A start that begins ends this fiber, so only a refusal is logged here.
+// A start that begins ends this fiber, and reports its failure to `note_failed_start`. So this sees only refusals.
 void restart_policy::start_again() {
-  if (const auto started = me_.change_state(change_to(me_.project, "start")); !started)
-    log().warn("Instance {} is not restarted: {}", me_.id(), started.error().message);
+  failed_starts_ = failed_starts_.value_or(0);
+  const auto started = me_.change_state(change_to(me_.project, "start"));
+  if (started) return;
+  log().warn("Instance {} is not restarted: {}", me_.id(), started.error().message);
+  const bool may_pass = started.error().code == fault::busy || started.error().code == fault::unavailable;
+  if (!may_pass || !me_.state.is(instance_state::STOPPED)) return failed_starts_.reset();
+  note_failed_start();
+  me_.status.commit_after_operations();
+}
+
+// What the start lacks may be back soon, such as the source of a disk.
+void restart_policy::note_failed_start() {
+  if (!failed_starts_) return;
+  if (const auto failures = ++*failed_starts_; failures < failed_starts_max)
+    return start_again_after(std::min(1s * (1 << (failures - 1)), 60s));
+  failed_starts_.reset();
+  if (std::exchange(is_pending_, false)) me_.status.set_gone_down(false);
+  me_.raise_warning(warnings::ends_again,
+                    "The instance has failed to start too often and is no longer restarted (boot.autorestart)");
 }
 
 void restart_policy::warn_of_giving_up() const {
@@ -79,6 +101,7 @@ void restart_policy::note_start() {
 
 void restart_policy::cancel() {
   quick_exits_ = 0;
+  failed_starts_.reset();
   restart_.abandon();
   if (std::exchange(is_pending_, false)) me_.status.set_gone_down(false);
 }

@@ -15,10 +15,13 @@ public:
 
   /// Applies boot.autorestart to an instance that has exited by itself. The caller commits the status.
   void restart_if_configured();
-  /// Whether an application is in the pause before its restart.
+  /// Whether the instance is in the pause before a restart.
   bool is_pending() const { return is_pending_; }
   /// The instance starts, for whichever reason.
   void note_start();
+  void note_successful_start() { failed_starts_.reset(); }
+  /// Tries again later, if the start was an automatic restart. The caller commits the status.
+  void note_failed_start();
   /// Somebody stops the instance. The caller commits the status.
   void cancel();
 
@@ -30,6 +33,7 @@ public:
 private:
   void restart_system();
   void restart_application(std::optional<unsigned> retries_max);
+  void start_again_after(std::chrono::nanoseconds pause);
   void start_again();
   void warn_of_giving_up() const;
 
@@ -38,6 +42,7 @@ private:
   bool is_pending_ = false;
   std::deque<std::chrono::steady_clock::time_point> recent_restarts_; // of a system, within the last minute
   unsigned quick_exits_ = 0;                                          // of an application, in a row
+  std::optional<unsigned> failed_starts_; // in a row; nullopt: no automatic restart is under way
   unsigned health_restarts_ = 0;
 };
 

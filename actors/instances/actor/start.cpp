@@ -14,7 +14,8 @@
 #include "actors/records/network_records.hpp"
 #include "actors/records/project_shares.hpp"
 
-// A start. The operation that runs it is in the journal, so a crash at any line is followed by `undo_start`.
+// A start. The operation that runs it is in the journal, so a crash at any line is followed by `undo_start`, or by
+// another start if the operation had committed (`start_kind::after_commit`, and recovery.cpp).
 // Exits are handled only from `finish_start` on, so the start of a guest that exits at once can succeed. exit.cpp then
 // records that exit after the start's commit.
 
@@ -75,6 +76,7 @@ outcome<step_result> lifecycle::start(const start_request& request) {
   me_.state.enter(trigger::start, starting_state{});
   me_.state.changed_by_ = request.operation;
   me_.restarts.note_start();
+  stopped_by_.clear();
   while_stopped_.abandon();
 
   auto devices = std::make_shared<guest_devices>(me_);
@@ -147,6 +149,7 @@ step_result lifecycle::finish_start(const start_request& request, launched_guest
   me_.state.enter(trigger::started, running_state{guest});
   if (is_arrival) me_.state.enter(trigger::frozen, running_state{guest, instance_state::FROZEN});
 
+  me_.restarts.note_successful_start();
   guest->record_processes(launched.process);
   guest->devices->take_over(launched);
   guest->observe_start(launched.config, is_arrival || request.from_state);
@@ -176,6 +179,7 @@ void lifecycle::fail_start(const start_request& request, const error& cause) {
   if (!is_due_to_stop) {
     me_.status.edit([&](schema::InstanceStatus::Builder status) { status.setStartError(cause.message); });
     if (request.kind != start_kind::arrival) me_.status.add_event(start_failed_event(me_, request, cause));
+    me_.restarts.note_failed_start();
   }
   me_.guest_api.close();
 }
@@ -191,7 +195,9 @@ outcome<void> lifecycle::undo_start(const std::string& operation, start_kind kin
   const auto left = me_.blocking([is_arrival, self = me_.ref()] {
     const auto recorded = is_arrival ? std::nullopt : self.stored_status();
     auto result = kill_unrecorded_guest(self, recorded.value_or(status_record{}));
-    if (result == left_running::nothing) release_hardware_of(self.firewall_table());
+    if (result != left_running::nothing) return result;
+    release_hardware_of(self.firewall_table());
+    take_back_interfaces();
     return result;
   });
   if (!left) {

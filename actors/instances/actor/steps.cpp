@@ -21,6 +21,7 @@ struct step_call {
   std::string operation;
   std::shared_ptr<const header> head;
   saga_step step;
+  bool is_recovered = false; // of an undo: a crash has interrupted the operation
 };
 using step_outcome = outcome<step_result>;
 
@@ -70,11 +71,20 @@ step_outcome run_halt(instance& me, const step_call& call) {
   const bool has_departure = me.services.db.read().get(table::counters, departure_mark(me.id())).has_value();
   if (is_set(arguments->getDeparts()) && !has_departure && !me.state.is_down())
     return me.refuse(fault::cancelled, "The move of the instance has ended");
-  return me.lifecycle.stop({call.operation, call.head, action == "restart", options.keeps_ephemeral}, options);
+  const bool is_restart = action == "restart";
+  return me.lifecycle.stop({call.operation, call.head, is_restart, is_restart || options.keeps_ephemeral}, options);
 }
 
-outcome<void> undo_halt(instance& me, const step_call&) {
+// A restart that fails by itself has reported why its guest is down, or has not stopped in time.
+outcome<void> undo_halt(instance& me, const step_call& call) {
+  const auto arguments = arguments_of<mail::HaltStep>(call.step);
+  const auto action = view(arguments->getAction());
+  const bool starts_again = action == "restore" || (action == "restart" && call.is_recovered);
+  // The rollback of an update, an apply or a move starts what it finds stopped.
+  const bool has_resumed_job = call.is_recovered && is_set(arguments->getKillOnTimeout());
+  if (starts_again || has_resumed_job) me.lifecycle.await_interrupted_stop();
   me.lifecycle.undo_stop();
+  if (starts_again) me.lifecycle.start_after_rollback(call.operation);
   return {};
 }
 
@@ -205,7 +215,7 @@ outcome<step_done> run_step(instance& me, const step_act& step) {
 outcome<void> undo_step(instance& me, const step_undo& step) {
   log().debug("Instance {} undoes the step {} of operation {}", me.id(), step.kind(), step.operation());
   const auto* handler = TRY(find_instance_step(step.kind()));
-  return handler->undo(me, {step.operation(), step.head, step.step()});
+  return handler->undo(me, {step.operation(), step.head, step.step(), step->getRecovered()});
 }
 
 void interrupt_step(instance& me, const std::string& operation, const std::string& kind) {

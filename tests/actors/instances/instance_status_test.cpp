@@ -51,5 +51,6 @@ TEST_CASE("A stop waits for the client's timeout, or for the instance's grace pe
   CHECK(describe_deadline(graceful_stop, application) == "kills after 60");
   CHECK(describe_deadline({.timeout_s = 5}, application) == "fails after 5");
   CHECK(describe_deadline({.timeout_s = 100}, application) == "kills after 60");
-  CHECK(shutdown_timeout_s(application) == 60);
+  CHECK(shutdown_timeout_s(application, false) == 60);
+  CHECK(shutdown_timeout_s(application, true) == 30);
 }
