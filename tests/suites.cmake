@@ -145,6 +145,7 @@ suite(ovn_acl_rule_sets long COVERS ${ovn} net/acl/ SCRIPT ovn_acl ENVIRONMENT T
 suite(ovn_faults long COVERS ${ovn} ENVIRONMENT TROUPE_ROUNDS=200)
 suite(portable long COVERS packaging/ cli/doctor/)
 suite(rust_example long COVERS examples/rust/ messages/ NEEDS crates)
+suite(older_journal long COVERS ${sagas} ${older})
 suite(saga_kill_3 long COVERS ${sagas} SCRIPT saga_kill ENVIRONMENT TROUPE_PART=3/4)
 suite(saga_kill_4 long COVERS ${sagas} SCRIPT saga_kill ENVIRONMENT TROUPE_PART=4/4)
 suite(shared_migration long COVERS ${vm} ${migration} ${ceph} ENVIRONMENT TROUPE_ROUNDS=8)
