@@ -1,4 +1,4 @@
-"""exec, launch, backup, operations, events and lists beside another build, in turns in one run. TROUPE_OLDER names its programs' directory; without it the build runs beside
+"""exec, launch, forced stop, backup, operations, events and lists beside another build, in turns in one run. TROUPE_OLDER names its programs' directory; without it the build runs beside
 itself, which shows the noise. The ratio is this build's median to the other's."""
 
 import os
@@ -22,7 +22,8 @@ def one_round(daemon, client, timings):
     for _ in range(10):
         with timings.time("exec"):
             exec_true(client, name)
-    client.call("PUT", f"{url}/state", {"action": "stop", "force": True})
+    with timings.time("stop"):
+        client.call("PUT", f"{url}/state", {"action": "stop", "force": True})
     with timings.time("backup"):
         client.call("POST", f"{url}/backups", {"name": "b"})
     for number in range(25):
