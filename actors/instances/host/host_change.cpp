@@ -106,6 +106,7 @@ outcome<host_now> change_host(services& with, host_change what) {
 }
 
 outcome<void> prepare_host(const expansion& effective, const std::string& table) {
+  take_back_interfaces(); // those that could not return at their stop
   for (auto& [name, device] : effective.devices)
     TRY(device_type_of(device).prepare({{name, device}, effective, table}));
   if (has_rules(effective)) TRY(apply_rules_of(effective, table));
