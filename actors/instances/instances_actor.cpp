@@ -71,7 +71,7 @@ outcome<std::shared_ptr<saga>> plan_guarded_import(const services& with, const i
 /// The instance that a copy refreshes; nullopt if it creates one.
 std::optional<to_instance> refreshed_by(const snapshot& records, const envelope<schema::CreateInstance>& request) {
   const auto post = request.body.view();
-  const to_instance target{request.head->project, post->getName()};
+  to_instance target{request.head->project, post->getName()};
   const bool is_refresh = post->getSource().getRefresh() && !target.name.empty();
   if (!is_refresh || !records.get(table::instances, in_project(target.project, target.name))) return std::nullopt;
   return target;

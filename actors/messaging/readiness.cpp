@@ -26,6 +26,7 @@ void change_signal::note_change() {
   auto due = std::exchange(waiting_, {});
   held.unlock();
   for (auto& then : due) then();
+  if (broader_ != nullptr) broader_->note_change();
 }
 
 bool change_signal::wait_until(const std::function<bool()>& is_ready, std::optional<std::chrono::nanoseconds> timeout) {

@@ -9,6 +9,10 @@ namespace troupe {
 /// Counts changes, so that work can wait for the next one instead of polling. Thread-safe.
 class change_signal {
 public:
+  change_signal() = default;
+  /// Each change is one of `broader` too.
+  explicit change_signal(change_signal* broader) : broader_{broader} {}
+
   uint64_t version() const;
   /// Runs `then` once, as soon as the version is not `seen`. It must not block.
   void after_change(uint64_t seen, std::function<void()> then);
@@ -17,6 +21,7 @@ public:
   bool wait_until(const std::function<bool()>& is_ready, std::optional<std::chrono::nanoseconds> timeout = {});
 
 private:
+  change_signal* const broader_ = nullptr;
   mutable std::mutex lock_;
   uint64_t version_ = 0;
   std::vector<std::function<void()>> waiting_;
@@ -26,10 +31,7 @@ private:
 /// pools, and its top-level actors.
 class readiness : public change_signal {
 public:
-  void note_change() {
-    change_signal::note_change();
-    unblocked.note_change();
-  }
+  readiness() : change_signal{&unblocked} {}
 
   // These are separate, because they are frequent.
   change_signal commits;

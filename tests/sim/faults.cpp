@@ -122,12 +122,19 @@ constexpr const char* move_points[] = {"instance.depart/accepted",
 std::string armed_point;
 std::set<host*> affected_hosts;
 
+/// Returns whether the count has just reached 0.
+bool count_down(uint64_t& count) {
+  if (count == 0) return false;
+  --count;
+  return count == 0;
+}
+
 void crash_at_point(const std::string& point) {
   auto& on = current_host();
   if (auto scripted = on.at_point.extract(point)) scripted.mapped()();
-  if (on.points_until_kill > 0 && --on.points_until_kill == 0) kill_one_actor(on, "operation");
+  if (count_down(on.points_until_kill)) kill_one_actor(on, "operation");
   bool is_armed = point == armed_point && affected_hosts.insert(&on).second;
-  if (!is_armed && (on.points_until_crash == 0 || --on.points_until_crash > 0)) return;
+  if (!is_armed && !count_down(on.points_until_crash)) return;
   note("the daemon is at the point " + point);
   faults_so_far().crash_points.push_back(point);
   faults_so_far().kinds.insert("crash");
