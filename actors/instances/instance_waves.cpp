@@ -93,6 +93,7 @@ std::set<std::string> cut_off(const snapshot& records) {
     record.read([&](schema::InstanceStatus::Reader status) {
       bool ran = status.getState() != instance_state::STOPPED && status.getMonitor() > 0 && !has_migrated(record);
       if (ran && status.getBootId().size() && view(status.getBootId()) != boot_id()) out.insert(std::string{key});
+      if (status.getState() == instance_state::STOPPED && status.getGoneDown()) out.insert(std::string{key});
     });
     return true;
   });

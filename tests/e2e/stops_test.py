@@ -179,6 +179,12 @@ class Stops(DaemonTest):
         self.await_new_init(name, 0)
 
         hidden = self.crash_without_its_disk(name)
+        self.daemon.stop()
+        hidden.rename(self.shared)
+        self.daemon.start()
+        self.await_new_init(name, 0)
+
+        hidden = self.crash_without_its_disk(name)
         eventually(lambda: self.stop(name) == (200, ""), "a stop between two attempts")
         hidden.rename(self.shared)
         self.assertIn("already stopped", self.stop(name)[1])

@@ -101,7 +101,7 @@ void lifecycle::finish_unexpected_exit() {
 
   if (!was_fenced) me_.restarts.restart_if_configured();
   me_.status.commit();
-  if (!was_fenced && !guest->is_kept_after_exit()) delete_if_ephemeral();
+  if (!was_fenced && !guest->is_kept_after_exit() && !has_unfinished_temporary_stop()) delete_if_ephemeral();
 }
 
 void lifecycle::enter_stopped(const exit_cause& cause) {

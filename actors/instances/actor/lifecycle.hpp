@@ -102,9 +102,9 @@ private:
   void adopt_guest(const status_record& stored, boot_result processes, std::shared_ptr<guest_devices> devices);
   void recover_exited_guest(instance_state recorded, std::shared_ptr<guest_devices> devices);
   void repeat_start_if_committed();
+  bool has_unfinished_temporary_stop() const;
 
   instance& me_;
-  std::string stopped_by_;       // the operation of the last stop; empty: none since the last start, or unknown
   usage_counter arriving_stops_; // forced stops that have not yet entered the state Stopping
   usage_counter cleanups_; // work that removes what a guest had on the host; the next guest would use the same names
   actor_fibers while_stopped_; // the next start ends them

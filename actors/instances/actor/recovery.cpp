@@ -1,12 +1,15 @@
 #include "actors/instances/actor/instance_actor.hpp"
 #include "actors/instances/host/instance_fence.hpp"
+#include "actors/instances/host_power.hpp"
 #include "actors/instances/running/conditions.hpp"
 #include "actors/instances/running/running_guest.hpp"
 #include "actors/instances/stop_grace.hpp"
 #include "actors/messaging/cluster_view.hpp"
 #include "actors/operations/operation_record.hpp"
+#include "actors/operations/operation_view.hpp"
 #include "actors/records/location.hpp"
 #include "backends/instance/lxc/proc_facts.hpp"
+#include "messages/instance_steps.capnp.h"
 #include "runtime/child.hpp"
 #include "runtime/process.hpp"
 
@@ -53,7 +56,33 @@ std::string find_unfinished_start(const instance& me) {
   return {};
 }
 
+// A rollback can come long after its operation, and a forced stop does not wait for its turn.
+bool may_start_again(const instance& me, const std::string& operation) {
+  const auto records = me.services.db.read();
+  if (!own_instance(records, me.id()) || records.get(table::meta, gone_down_key)) return false;
+  return std::ranges::none_of(operations_of(records, "instance/" + me.id()), [&](const std::string& other) {
+    const auto later = other > operation ? load<schema::Operation>(records, table::operations, other) : std::nullopt;
+    return later && view(later->view()->getKind()) == "instance.stop";
+  });
+}
+
+bool is_temporary_stop(const saga_step& step) {
+  if (step.kind != "instance.halt") return false;
+  const auto arguments = arguments_of<mail::HaltStep>(step);
+  return view(arguments->getAction()) != "stop" || is_true(view(arguments->getKeepsEphemeral()));
+}
+
 } // namespace
+
+// The journal knows of such a stop also if a crash came before the state Stopping was stored.
+bool lifecycle::has_unfinished_temporary_stop() const {
+  const auto records = me_.services.db.read();
+  return std::ranges::any_of(keys_of(records, table::journal), [&](const std::string& id) {
+    const auto operation = load<schema::Operation>(records, table::operations, id);
+    return operation && view(operation->view()->getEntity()) == "instance/" + me_.id() &&
+           std::ranges::any_of(steps_of(*operation, false), is_temporary_stop);
+  });
+}
 
 void lifecycle::recover() {
   const auto stored = me_.stored_status();
@@ -144,8 +173,8 @@ void lifecycle::await_interrupted_stop() {
 
 // It starts within the undo, so that another crash repeats it.
 void lifecycle::start_after_rollback(const std::string& operation) {
-  if (!stopped_by_.empty() && stopped_by_ != operation) return; // a forced stop has superseded it
-  if (!me_.state.is(instance_state::STOPPED) || !own_instance(me_.services.db.read(), me_.id())) return;
+  if (!me_.state.is(instance_state::STOPPED) || !may_start_again(me_, operation) || !me_.move_guard.before_start())
+    return;
   const auto requestor = std::make_shared<header>(header{.project = me_.project});
   const auto started =
       start({operation, requestor}).and_then([this](const step_result& result) { return me_.commit(result.more); });

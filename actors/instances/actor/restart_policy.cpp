@@ -60,21 +60,21 @@ void restart_policy::start_again_after(std::chrono::nanoseconds pause) {
   me_.status.set_gone_down(true);
   restart_.start_after(pause, [this] {
     if (is_true(get(me_.expanded_config(), "boot.autorestart"))) return start_again();
-    is_pending_ = false;
-    me_.status.set_gone_down(false);
+    give_up();
     me_.status.commit_after_operations();
   });
 }
 
 // A start that begins ends this fiber, and reports its failure to `note_failed_start`. So this sees only refusals.
 void restart_policy::start_again() {
+  me_.services.ready->wait_until([this] { return me_.services.find(role::operations) != nullptr; });
   failed_starts_ = failed_starts_.value_or(0);
   const auto started = me_.change_state(change_to(me_.project, "start"));
   if (started) return;
   log().warn("Instance {} is not restarted: {}", me_.id(), started.error().message);
   const bool may_pass = started.error().code == fault::busy || started.error().code == fault::unavailable;
-  if (!may_pass || !me_.state.is(instance_state::STOPPED)) return failed_starts_.reset();
-  note_failed_start();
+  if (!me_.state.is(instance_state::STOPPED)) return failed_starts_.reset();
+  may_pass ? note_failed_start() : give_up();
   me_.status.commit_after_operations();
 }
 
@@ -83,10 +83,15 @@ void restart_policy::note_failed_start() {
   if (!failed_starts_) return;
   if (const auto failures = ++*failed_starts_; failures < failed_starts_max)
     return start_again_after(std::min(1s * (1 << (failures - 1)), 60s));
-  failed_starts_.reset();
-  if (std::exchange(is_pending_, false)) me_.status.set_gone_down(false);
+  give_up();
   me_.raise_warning(warnings::ends_again,
                     "The instance has failed to start too often and is no longer restarted (boot.autorestart)");
+}
+
+void restart_policy::give_up() {
+  failed_starts_.reset();
+  is_pending_ = false;
+  me_.status.set_gone_down(false);
 }
 
 void restart_policy::warn_of_giving_up() const {

@@ -35,6 +35,7 @@ private:
   void restart_application(std::optional<unsigned> retries_max);
   void start_again_after(std::chrono::nanoseconds pause);
   void start_again();
+  void give_up();
   void warn_of_giving_up() const;
 
   instance& me_;

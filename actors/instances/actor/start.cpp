@@ -76,7 +76,6 @@ outcome<step_result> lifecycle::start(const start_request& request) {
   me_.state.enter(trigger::start, starting_state{});
   me_.state.changed_by_ = request.operation;
   me_.restarts.note_start();
-  stopped_by_.clear();
   while_stopped_.abandon();
 
   auto devices = std::make_shared<guest_devices>(me_);

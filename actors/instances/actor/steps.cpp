@@ -67,6 +67,8 @@ step_outcome run_halt(instance& me, const step_call& call) {
                              .kill_on_timeout = is_set(arguments->getKillOnTimeout()),
                              .keeps_ephemeral = is_set(arguments->getKeepsEphemeral())};
   if (!options.force) TRY(me.move_guard.before_shutdown());
+  if (!options.force && me.freezer.is_held_for_copy()) // the signal would let it write during the copy
+    return me.refuse(fault::busy, "The instance is paused while its disk is copied");
   // The thread that sends the instance may ask when its departure has failed, and then nobody would start it again.
   const bool has_departure = me.services.db.read().get(table::counters, departure_mark(me.id())).has_value();
   if (is_set(arguments->getDeparts()) && !has_departure && !me.state.is_down())

@@ -52,7 +52,6 @@ outcome<void> signal_system(const instance& me, pid_t init) {
 outcome<step_result> lifecycle::stop(pending_stop request, const stop_options& options) {
   const bool was_starting = me_.state.is(instance_state::STARTING);
   me_.restarts.cancel();
-  stopped_by_ = request.operation;
   if (options.force) {
     const auto arriving = arriving_stops_.add_user();
     await_start_or_kill();
