@@ -211,7 +211,7 @@ outcome<outgoing> gather(const services& with, const sending& what) {
   out.wants_compression = wants_compression(records);
   out.allow_inconsistent = what.may_change;
   out.stops_late = what.stop_late && out.runs && !out.is_machine();
-  if (out.stops_late && spec->read([](auto s) { return s.getEphemeral(); }))
+  if (out.stops_late && !out.departs && spec->read([](auto s) { return s.getEphemeral(); }))
     return fail(fault::wrong_state,
                 "Cannot move a running ephemeral instance: the move stops it, which would delete it");
   out.may_pause = what.may_pause && !what.live && !out.stops_late;

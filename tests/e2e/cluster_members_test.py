@@ -103,6 +103,15 @@ class Failures(ClusterTest):
         eventually(lambda: self.near.status(starts) == "Running" and ends not in self.near.locations(), "the start and the deletion")
         self.near.delete(starts)
 
+    def test_a_running_ephemeral_instance_moves_with_its_data(self):
+        name = self.cluster[0].name("ephemeral")
+        self.near.create(name, self.far.member, start=True, ephemeral=True)
+        self.near.exec(name, "sh", "-c", "echo work >/root/file")
+        self.near.must("POST", f"/1.0/instances/{name}?target={self.near.member}", {"migration": True})
+        self.assertEqual((self.near.locations()[name], self.near.exec(name, "cat", "/root/file").stdout), (self.near.member, "work\n"))
+        self.near.turn("stop", name, force=True)
+        eventually(lambda: name not in self.near.locations(), "its deletion")
+
     def test_a_frozen_member_holds_up_no_list(self):
         self.far.process.send_signal(signal.SIGSTOP)
         self.assertEqual(len(self.near.get("/1.0/instances?recursion=2")), 3)
