@@ -80,7 +80,9 @@ class PhysicalNics(NetworkTest):
 
         self.host.ip("link delete lent")
         self.daemon.troupe("start", self.name)
-        self.assertIn("wan", self.guest.links())
+        self.assertIn("wan", self.state()["network"])
+        self.device("remove", "wan")
+        self.await_return()
 
     def test_the_guest_has_all_its_nics_again_after_a_reboot_from_inside(self):
         self.daemon.turn("stop", self.name, force=True)
