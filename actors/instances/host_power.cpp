@@ -271,7 +271,9 @@ outcome<void> host_power::shut_down(const to_instance& instance, const stop_opti
   finishes_within(self, patience, [&] {
     stopped = await_reply<operation_record>(self, services_.find(role::operations), end).and_then(outcome_of);
   });
-  return stopped;
+  const bool was_cancelled =
+      !stopped && stopped.error().code == fault::cancelled; // by a client; the host still goes down
+  return was_cancelled ? perform_steps(self, services_, {halt_step(instance, options)}) : stopped;
 }
 
 } // namespace troupe

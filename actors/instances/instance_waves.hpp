@@ -22,7 +22,7 @@ std::vector<wave> waves_to_start(const snapshot& records, const std::set<std::st
 /// Who runs, in the order in which they stop when the host goes down (boot_order.hpp). There are no branches.
 std::vector<wave> waves_to_stop(const snapshot& records);
 
-/// Those that ran when the host went down without a word.
+/// Those that ran when the host crashed or lost power, and those that wait for a restart (`has_gone_down`).
 std::set<std::string> cut_off(const snapshot& records);
 
 } // namespace troupe

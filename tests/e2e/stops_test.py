@@ -144,6 +144,17 @@ class Stops(DaemonTest):
         self.daemon.start()
         self.await_new_init(name, init)
 
+    def test_a_cancelled_stop_of_the_hosts_shutdown_still_has_its_grace_period(self):
+        name = self.launch("patient", SLOW_SHUTDOWN)
+        self.daemon.process.send_signal(signal.SIGPWR)
+        eventually((self.shared / "begun").exists, "the begin of the shutdown")
+        [url] = self.daemon.get("/1.0/operations")["running"]
+        self.assertEqual(self.daemon.request("DELETE", url)[0], 200)
+        self.daemon.process.wait(60)
+        self.daemon.start()
+        eventually(lambda: self.daemon.status(name) == "Running", "its start")
+        self.assertEqual(self.clean_shutdowns(), 1)
+
     def test_no_instance_starts_during_the_hosts_shutdown(self):
         late = self.launch("refused", "true")
         self.daemon.turn("stop", late, force=True)
