@@ -1,5 +1,6 @@
 #include "tests/sim/client.hpp"
 
+#include "actors/messaging/cluster_view.hpp"
 #include "actors/operations/operation_record.hpp"
 #include "actors/records/error_record.hpp"
 #include "gateway/http/http_exchange.hpp"
@@ -58,10 +59,13 @@ json await_end(host& entry, const std::string& operation) {
   auto& owner = owner_of(entry, operation);
   for (auto deadline = now() + answer_time_max;; wait_for(300ms)) {
     require(now() < deadline, "The operation " + operation + " does not end");
+    // After a power cut, a member may get its last operations back only with the cluster's log.
+    const bool is_catching_up =
+        !serves(owner) || (is_clustered(records_of(owner)) && !owner.running->with->cluster->now().current);
     auto reply = call(owner, {"GET", "/1.0/operations/" + operation + "/wait?recursion=1"});
     if (member_in_id(operation) != 0 && is_outside(owner)) return {};
     if (reply.is_success() && reply.metadata.value("status_code", 0) >= 200) return reply.metadata;
-    require(reply.status != 404, "The acknowledged operation " + operation + " is lost");
+    require(reply.status != 404 || is_catching_up, "The acknowledged operation " + operation + " is lost");
   }
 }
 
